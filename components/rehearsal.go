@@ -135,6 +135,7 @@ func (r *Rehearsal) isolateLogins() (err error) {
 	}
 	c.Anonymous = nil
 	for i := range c.JWT {
+		r.Omitted = append(r.Omitted, "logins through "+c.JWT[i].Issuer.URL)
 		c.JWT[i].Issuer.DiscoveryURL = new("https://127.0.0.1:0/" + strconv.Itoa(i)) // nothing can listen there
 	}
 	r.Files[name], err = encode(&c)

@@ -28,7 +28,7 @@ func TestRehearsalNeedsNoMachine(t *testing.T) {
 func TestRehearsalCallsNothing(t *testing.T) {
 	const head = "apiVersion: apiserver.config.k8s.io/v1\nkind: "
 	in := load(t, "vip")
-	in.Cluster.Audit.Webhook.URL, in.Cluster.PodSecurity = "https://audit.example", config.PodSecurity{}
+	in.Cluster.Audit.Webhook.URL, in.Cluster.PodSecurity, in.Cluster.OIDC = "https://audit.example", config.PodSecurity{}, nil
 	in.Cluster.Flags = map[string]map[string]string{
 		layout.APIServer: {"enable-admission-plugins": "ImagePolicyWebhook,AlwaysPullImages", "audit-log-format": "legacy"},
 		"etcd":           {"log-outputs": "stderr,/var/log/etcd", "election-timeout": "2000"},
@@ -59,6 +59,7 @@ func TestRehearsalCallsNothing(t *testing.T) {
 	}
 	want := []string{
 		"the file for --admission-control-config-file of kube-apiserver", "the file for --token-auth-file of kube-apiserver", "the audit webhook",
+		"logins through https://mine",
 	}
 	if !slices.Equal(r.Omitted, want) {
 		t.Errorf("omitted: %q", r.Omitted)

@@ -14,10 +14,14 @@ func (a *Apply) backupStep() []plan.Step {
 	return backups.BeforeDeletionStep(a.via, a.options.NoBackup || a.options.kind() != operation.Apply)
 }
 
-// lastBackupStep returns the step that leaves a backup in the state directory. After a restore, that is a new one.
+// lastBackupStep returns the step that leaves a backup in the state directory. After a restore, that is a new one, and
+// after a downgrade of etcd, which cannot read the last.
 func (a *Apply) lastBackupStep() []plan.Step {
 	if a.isRestored() {
 		return backups.AfterRestoreStep(a.via)
+	}
+	if a.etcd.GoesBack() && a.options.CopyBackup {
+		return backups.ClosingStep(a.via)
 	}
 	return step.If(a.options.CopyBackup, backups.CopyStep(a.via))
 }

@@ -150,8 +150,8 @@ func guardEtcdVersion(via *reach.Reach, s *source) error {
 	}
 	if was.Major() != now.Major() || was.Minor() > now.Minor() {
 		return exit.New(exit.Input,
-			fmt.Sprintf("%s is of etcd %s, whose form etcd %s of the bundle does not know", s.path, s.etcd, ours),
-			"take a bundle with a newer etcd")
+			fmt.Sprintf("%s is of etcd %s, and the etcd %s in %s cannot read that", s.path, s.etcd, ours, via.Bundle.Path()),
+			"name a bundle with etcd "+kubeversion.MinorOf(s.etcd)+" in the cluster file, and run the same command again")
 	}
 	return nil
 }

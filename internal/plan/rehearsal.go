@@ -9,8 +9,9 @@ import (
 type Rehearsal struct {
 	From string `json:"from"`
 	To   string `json:"to"`
-	// Failed says why the new programs have not started with the cluster's settings. It is "" if they have.
+	// Failed is the fault that the operator has accepted, and Skipped why nothing ran. Both are "" if the programs have started.
 	Failed  string   `json:"failed,omitempty"`
+	Skipped string   `json:"skipped,omitempty"`
 	Omitted []string `json:"notRehearsed,omitempty"` // what the copy cannot have, as phrases
 	// ReadsData says that a step reads a copy of all objects, too.
 	ReadsData bool `json:"readsData,omitempty"`
@@ -41,8 +42,11 @@ func (r *Rehearsal) Findings() (sentences []string) {
 	if r == nil {
 		return nil
 	}
-	if r.Failed == "" {
+	if r.Failed+r.Skipped == "" {
 		sentences = append(sentences, fmt.Sprintf("A copy of the control plane has started at %s with the cluster's settings", r.To))
+	}
+	if r.From == r.To {
+		return append(sentences, "To take etcd back, keep the present bundle, and apply it")
 	}
 	if r.Rollback == CanRollBack {
 		sentences = append(sentences, "The upgrade can be rolled back")
@@ -55,10 +59,16 @@ func (r *Rehearsal) Warnings() (sentences []string) {
 	if r == nil {
 		return nil
 	}
-	if r.Failed != "" {
-		sentences = append(sentences, "The upgrade is not rehearsed: "+r.Failed)
-	} else if len(r.Omitted) > 0 {
+	switch {
+	case r.Failed != "":
+		sentences = append(sentences, "The rehearsal has failed, and the upgrade will probably fail, too: "+r.Failed)
+	case r.Skipped != "":
+		sentences = append(sentences, "The upgrade is not rehearsed: "+r.Skipped)
+	case len(r.Omitted) > 0:
 		sentences = append(sentences, "Not rehearsed, because the copy has no secrets and calls no service: "+strings.Join(r.Omitted, "; "))
+	}
+	if r.From == r.To { // only etcd changes
+		return sentences
 	}
 	switch r.Rollback {
 	case CannotRollBack:

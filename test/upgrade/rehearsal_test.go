@@ -37,6 +37,7 @@ func TestRehearsal(t *testing.T) {
 	for program, flag := range map[string]string{
 		"etcd":                    `election-timeout = "100"`,
 		"kube-apiserver":          `audit-log-format = "sideways"`,
+		"kube-scheduler":          `leader-elect-renew-deadline = "45s"`,
 		"kube-controller-manager": `secondary-node-eviction-rate = "slow"`,
 	} {
 		c.Step("a bad flag of "+program, func(*testing.T) {

@@ -321,7 +321,7 @@ func (o Options) planFinish(ctx context.Context, via *reach.Reach) (*FinishPlan,
 	p := &FinishPlan{CAHash: before.via.Certs.CAHash()}
 	p.Risks = before.DrainRisks() // a worker that has missed an upgrade catches up
 	p.Steps = step.Unlocked(step.New("complete", "machines that lack the newest keys get them", before.run))
-	last, backup := before, backups.AfterRotationStep(before.via)
+	last, backup := before, backups.ClosingStep(before.via)
 	var notEncrypted error
 	p.Close = operation.OnSuccess(func(context.Context) error { return last.leftUndone(notEncrypted) }) // after the backup
 	if r.Phase == pki.NotRotating {

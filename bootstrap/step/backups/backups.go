@@ -38,10 +38,10 @@ func BeforeDeletionStep(via *reach.Reach, mayFail bool) []plan.Step {
 	return step.If(via.Cluster.Backup != nil, step.Stage(via, "backup", "a control plane makes a backup, because data is deleted", run))
 }
 
-// AfterRotationStep returns the step that makes a backup with the new keys, and copies it to the state directory.
-func AfterRotationStep(via *reach.Reach) []plan.Step { return closingStep(via, keptCopies) }
+// ClosingStep returns the step that makes a backup after a change that outdates the earlier ones, and copies it to the state directory.
+func ClosingStep(via *reach.Reach) []plan.Step { return closingStep(via, keptCopies) }
 
-// AfterRestoreStep is like [AfterRotationStep], but deletes no older copy: one may be the restored file, and the others
+// AfterRestoreStep is like [ClosingStep], but deletes no older copy: one may be the restored file, and the others
 // may have later data.
 func AfterRestoreStep(via *reach.Reach) []plan.Step { return closingStep(via, math.MaxInt) }
 

@@ -54,11 +54,11 @@ func TestClosingBackup(t *testing.T) {
 		made, old, renewed int // backups made, and old and new copies afterwards
 		warning            string
 	}{
-		"rotation":       {step: AfterRotationStep, made: 1, old: 2, renewed: 1},
+		"rotation":       {step: ClosingStep, made: 1, old: 2, renewed: 1},
 		"restore":        {step: AfterRestoreStep, made: 1, old: 3, renewed: 1},
-		"keys in memory": {step: AfterRotationStep, change: func(via *reach.Reach, _ *maker) { via.Dir.KeysInMemory = true }, made: 1, old: 3},
+		"keys in memory": {step: ClosingStep, change: func(via *reach.Reach, _ *maker) { via.Dir.KeysInMemory = true }, made: 1, old: 3},
 		"by hand":        {step: AfterRestoreStep, change: func(via *reach.Reach, _ *maker) { via.LocalNode = "cp-1" }, made: 1, old: 3},
-		"off":            {step: AfterRotationStep, change: func(via *reach.Reach, _ *maker) { via.Cluster.Backup = nil }, old: 3},
+		"off":            {step: ClosingStep, change: func(via *reach.Reach, _ *maker) { via.Cluster.Backup = nil }, old: 3},
 		"failure":        {step: AfterRestoreStep, change: func(_ *reach.Reach, m *maker) { m.broken = true }, old: 3, warning: "the disk is full"},
 	} {
 		t.Run(name, func(t *testing.T) {

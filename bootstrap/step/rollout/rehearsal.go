@@ -38,6 +38,10 @@ func (r *Rollout) Rehearse(ctx context.Context, in *components.Input) (*plan.Reh
 			return err
 		}
 		obstacles, err := r.Via.Rehearser.Settings(ctx, r.rehearsalOptions(sink), in, old)
+		if _, hasNoPlace := errors.AsType[*verify.NoPlaceError](err); hasNoPlace {
+			found.Skipped = err.Error()
+			return context.Cause(ctx)
+		}
 		if err != nil {
 			found.Failed = err.Error()
 			return r.judge(ctx, err)
@@ -62,7 +66,7 @@ func (r *Rollout) rehearsalStep(snapshot *string, begin func() error) []plan.Ste
 			return err
 		}
 		if failed != nil {
-			event.Warn(sink, "the stored objects are not rehearsed: "+failed.Error())
+			event.Warn(sink, "the upgrade begins although the stored objects could not be read on a copy: "+failed.Error())
 			return begin()
 		}
 		for _, what := range report.Unverified {

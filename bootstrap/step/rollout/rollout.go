@@ -348,20 +348,16 @@ func waitKubeletSynced(ctx context.Context, via *reach.Reach, m *reach.Machine, 
 	}
 }
 
-// replacesEtcdFirst reports whether etcd restarts on m while another control plane serves. The only API server of a
-// cluster is never left without its manifest. Nor is one that is being upgraded: a rollback needs it.
+// replacesEtcdFirst reports whether the API server of m is stopped while its etcd restarts. One that changes, too, keeps
+// its manifest if it is the only one, and in an upgrade: a rollback needs it.
 func (r *Rollout) replacesEtcdFirst(m *reach.Machine) bool {
-	return node.ChangesPod(m.Changes, "etcd") && (r.Change == nil || !node.ChangesPod(m.Changes, layout.APIServer)) && r.hasOtherServer(m)
-}
-
-// hasOtherServer reports whether another control plane can serve in the place of m. One out of reach does so in an upgrade by hand.
-func (r *Rollout) hasOtherServer(m *reach.Machine) bool {
-	return slices.ContainsFunc(r.members(), func(o *reach.Machine) bool { return o != m && (o.Host != nil || r.Etcd.has(m)) })
+	hasOther := slices.ContainsFunc(r.members(), func(o *reach.Machine) bool { return o != m && o.Host != nil })
+	return node.ChangesPod(m.Changes, "etcd") && (!node.ChangesPod(m.Changes, layout.APIServer) || r.Change == nil && hasOther)
 }
 
 // StopsAPIServer reports whether the API server of m restarts only because its etcd does.
 func (r *Rollout) StopsAPIServer(m *reach.Machine) bool {
-	return !node.ChangesPod(m.Changes, layout.APIServer) && (node.ChangesPod(m.Changes, "etcd") || r.Etcd.has(m)) && r.hasOtherServer(m)
+	return !node.ChangesPod(m.Changes, layout.APIServer) && (node.ChangesPod(m.Changes, "etcd") || r.Etcd.has(m))
 }
 
 // replaceEtcd stops the API server of m, and then gives m its new etcd. The next converge starts the API server again.

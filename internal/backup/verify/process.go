@@ -117,11 +117,12 @@ func (p *program) alive() error {
 	}
 }
 
-// reasons match why a program has ended, if more lines follow: a panic, an error of Kubernetes' commands, or one of etcd's flags.
+// reasons match why a program has ended: a panic, an error of Kubernetes' commands, or one of etcd's.
 var reasons = []*regexp.Regexp{
 	regexp.MustCompile(`(?m)^(panic: .*)`),
 	regexp.MustCompile(`(?s)"command failed" err=(.*)`),
 	regexp.MustCompile(`(?m)^((?:invalid (?:boolean )?value|flag provided but not defined).*)`),
+	regexp.MustCompile(`"level":"(?:fatal|warn)".*"error":"((?:[^"\\]|\\.)*)".*\s*$`),
 }
 
 // lastLogLine returns the last line of the program's log.

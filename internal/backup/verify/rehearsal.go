@@ -87,7 +87,7 @@ func withPrograms(o Options, version string, use func(*run) error) (err error) {
 		return noPlace(err)
 	}
 	if r.dir, err = scratch.New(r.temp(), prefix); err != nil {
-		return noPlace(err)
+		return noPlace(fmt.Errorf("name a folder for its files in the variable TMPDIR: %w", err))
 	}
 	defer func() { err = errors.Join(err, r.dir.Remove()) }()
 	if err := r.extractPrograms(b); err != nil {
@@ -107,7 +107,7 @@ func (r *run) forecast(ctx context.Context) error {
 	found := &plan.Rehearsal{From: version, To: r.version, Rollback: plan.UnknownRollback}
 	r.report.Rehearsal = found
 	if len(r.cluster.ControlPlanes()) == 0 {
-		found.Failed = "the backup does not tell the cluster's settings"
+		found.Skipped = "the backup does not tell the cluster's settings"
 		r.recordUnverified("that Kubernetes %s takes the cluster's settings", r.version)
 		return nil
 	}

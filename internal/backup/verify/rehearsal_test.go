@@ -46,10 +46,11 @@ func TestTheFlagIsNamed(t *testing.T) {
 		layout.APIServer: {"audit-log-format": "sideways", "runtime-config": "batch/v9=true", "event-ttl": "1"},
 	}}
 	for log, want := range map[string][]string{
-		"I1 a\nE1 run.go:72] \"command failed\" err=<\n\tinvalid audit log format x,\n\tand 1 more\n >": {"--audit-log-format"},
-		"Usage: --event-ttl\nError: invalid argument \"sideways\"\n":                                    {"--audit-log-format"},
-		"invalid value \"1\" for flag -event-ttl: parse error\nUsage:\n  --runtime-config":              {"--event-ttl"},
-		"panic: no reason\n\ngoroutine 1:\n\tevent-ttl.go":                                              {"--audit-log-format", "--event-ttl", "--runtime-config"},
+		"I1 a\nE1 run.go:72] \"command failed\" err=<\n\tinvalid audit log format x,\n\tand 1 more\n >":         {"--audit-log-format"},
+		"Usage: --event-ttl\nError: invalid argument \"sideways\"\n":                                            {"--audit-log-format"},
+		"invalid value \"1\" for flag -event-ttl: parse error\nUsage:\n  --runtime-config":                      {"--event-ttl"},
+		`{"level":"warn","msg":"runtime-config","error":"--event-ttl[1] is \"short\"","stacktrace":"x"}` + "\n": {"--event-ttl"},
+		"panic: no reason\n\ngoroutine 1:\n\tevent-ttl.go":                                                      {"--audit-log-format", "--event-ttl", "--runtime-config"},
 	} {
 		if got := suspects(c, layout.APIServer, lastLine([]byte(log))); !slices.Equal(got, want) {
 			t.Errorf("%q: %q", log, got)

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/clientcmd"
 	clientapi "k8s.io/client-go/tools/clientcmd/api"
 
@@ -68,26 +69,30 @@ func (r *run) tryControllers(ctx context.Context, settings *components.Rehearsal
 	if err != nil {
 		return noPlace(err)
 	}
-	// The scheduler serves once it has its plugins. The controller manager serves at once, and lists its controllers later.
+	// Both serve before they have checked all their settings.
 	return wait.All(ctx,
 		func(ctx context.Context) error {
-			return r.tryController(ctx, layout.Scheduler, settings.Flags[layout.Scheduler], server.CA, "ok")
+			return r.tryController(ctx, layout.Scheduler, settings.Flags[layout.Scheduler], server, "ok")
 		},
 		func(ctx context.Context) error {
 			return r.tryController(ctx, layout.ControllerManager, slices.Concat(settings.Flags[layout.ControllerManager], []string{
 				"--service-account-private-key-file=" + r.dir.Path("sa.key"),
 				"--flex-volume-plugin-dir=" + r.dir.Path("plugins"), // it would create the default, and run what it finds there
-			}), server.CA, "-controller ok")
+			}), server, "-controller ok")
 		})
 }
 
-// tryController runs a program until the list of its health checks has the text awaited.
-func (r *run) tryController(ctx context.Context, name string, flags []string, ca []byte, awaited string) error {
+// tryController runs a program until it leads, and the list of its health checks has the text awaited.
+func (r *run) tryController(ctx context.Context, name string, flags []string, server Server, awaited string) error {
 	port, err := freePort()
 	if err != nil {
 		return err
 	}
-	store, err := Server{Port: port, CA: ca}.Connect(nil)
+	store, err := Server{Port: port, CA: server.CA}.Connect(nil)
+	if err != nil {
+		return err
+	}
+	api, err := server.Connect(nil)
 	if err != nil {
 		return err
 	}
@@ -99,6 +104,9 @@ func (r *run) tryController(ctx context.Context, name string, flags []string, ca
 	}
 	defer p.stop()
 	return r.await(ctx, p, name+" has started", func(ctx context.Context) error {
+		if _, err := api.Client.Typed.CoordinationV1().Leases(metav1.NamespaceSystem).Get(ctx, name, metav1.GetOptions{}); err != nil {
+			return err
+		}
 		checks, err := store.Client.Typed.Discovery().RESTClient().Get().AbsPath("/healthz").Param("verbose", "").DoRaw(ctx)
 		if err == nil && !bytes.Contains(checks, []byte(awaited)) {
 			return errors.New("not all of its parts are made yet")

@@ -290,6 +290,8 @@ func (r *run) programs() (*bundle.Bundle, error) {
 	switch m := b.Manifest(); {
 	case !r.fits(m.Kubernetes):
 		err = fmt.Errorf("bundle %s is for Kubernetes %s, and the backup of %s", b.Path(), m.Kubernetes, version)
+	case kubeversion.MinorsBetween(r.report.Manifest.Versions.Etcd, m.Versions["etcd"]) < 0:
+		err = fmt.Errorf("bundle %s has etcd %s, which cannot read the data of %s", b.Path(), m.Versions["etcd"], r.report.Manifest.Versions.Etcd)
 	case m.Arch != runtime.GOARCH:
 		err = fmt.Errorf("bundle %s is for %s machines, and this is one of %s", b.Path(), m.Arch, runtime.GOARCH)
 	default:

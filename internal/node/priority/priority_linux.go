@@ -6,8 +6,8 @@
 // nice has no effect between cgroups. So the package raises the weights in the cgroups. While the control plane is busy,
 // a Burstable pod may then get less CPU than it has requested.
 //
-// The kubelet reports the weight of a running pod as its request, but up to Kubernetes 1.37 not for static pods. If that
-// changes, no pod will fit on a control plane.
+// From Kubernetes 1.38 on, the kubelet reports the weight of a static pod as its request, and no other pod would fit on the
+// machine. There the pods keep the weights of their requests, and only etcd's disk has priority.
 package priority
 
 import (
@@ -24,10 +24,12 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
@@ -61,17 +63,22 @@ func Keep(ctx context.Context, m machine.Machine) {
 
 // raise sets the priorities once, with the manifests and cgroups below root. It skips pods that have no cgroup yet.
 func raise(root string, cpus int) error {
-	// These are the kubelet's conversions of a request, for cgroup v1 and v2.
-	shares := min(cpus*1024, 262144)
-	weight := 1 + (shares-2)*9999/262142
-	manifests, err := filepath.Glob(filepath.Join(root, "etc/kubernetes/manifests/*.yaml"))
+	manifests, err := filepath.Glob(filepath.Join(root, layout.Manifests, "*.yaml"))
 	failures := []error{err}
+	// In an upgrade the API server changes before the kubelet, and in a rollback after it.
+	image := ownPod(filepath.Join(root, layout.APIServerManifest)).image
+	isReported := kubeversion.MinorsBetween(image[strings.LastIndex(image, ":")+1:], "1.38.0") <= 0
 	for _, manifest := range manifests {
-		uid := ownUID(manifest)
-		if uid == "" {
+		own := ownPod(manifest)
+		uid, shares := own.uid, min(cpus*1024, 262144)
+		switch {
+		case uid == "":
 			continue
+		case isReported || image == "": // a pod that has not restarted since the upgrade is still raised
+			shares = max(2, own.milliCPU*1024/1000)
 		}
-		for _, pod := range []string{ // with the drivers cgroupfs and systemd
+		weight := 1 + (shares-2)*9999/262142 // these are the kubelet's conversions of a request, for cgroup v1 and v2
+		for _, pod := range []string{        // with the drivers cgroupfs and systemd
 			"kubepods/burstable/pod" + uid,
 			"kubepods.slice/kubepods-burstable.slice/kubepods-burstable-pod" + uid + ".slice",
 		} {
@@ -85,17 +92,27 @@ func raise(root string, cpus int) error {
 	return errors.Join(failures...)
 }
 
-// ownUID returns the UID in a manifest of Slipway's, and "" for any other file. The kubelet reports unreadable ones.
-func ownUID(manifest string) string {
-	var pod metav1.PartialObjectMetadata
+// staticPod is what [raise] needs of a manifest.
+type staticPod struct {
+	uid, image string
+	milliCPU   int
+}
+
+// ownPod reads a manifest of Slipway's. The result is zero for any other file. The kubelet reports unreadable ones.
+func ownPod(manifest string) staticPod {
+	var pod corev1.Pod
 	text, err := os.ReadFile(manifest)
 	if err != nil || yaml.Unmarshal(text, &pod) != nil {
-		return ""
+		return staticPod{}
 	}
 	if pod.Annotations[ownAnnotation] == "" || !staticUID.MatchString(string(pod.UID)) {
-		return ""
+		return staticPod{}
 	}
-	return string(pod.UID)
+	own := staticPod{uid: string(pod.UID)}
+	for _, c := range pod.Spec.Containers {
+		own.image, own.milliCPU = c.Image, own.milliCPU+int(c.Resources.Requests.Cpu().MilliValue())
+	}
+	return own
 }
 
 // set writes value to a file of a cgroup, if the file exists and holds another.

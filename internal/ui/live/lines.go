@@ -159,6 +159,9 @@ func (f *lineFeed) text(e event.Event, s *stage, now time.Time) string {
 			return f.Bad.Render("FAILED") + strings.TrimRight(" "+subject, " ") + " after " + look.Duration(s.took(now))
 		}
 	case event.Done:
+		if subject == "" && message != "" && s.took(now) == 0 { // its beginning was not told
+			return message
+		}
 		if subject == "" && (message != "" || f.steps == 0 && s.node == "" && s.announced) {
 			return strings.TrimSuffix(f.Good.Render("done")+" in "+look.Duration(s.took(now))+", "+message, ", ")
 		}
