@@ -111,8 +111,8 @@ func (vs Versions) CanUpgrade() bool {
 	return vs.UnderWay != "" || slices.ContainsFunc(vs.Versions, func(v Version) bool { return v.After == "" })
 }
 
-// ListVersions returns the newer versions: the latest patch of each known minor version, and each supported version for
-// which a bundle is found. It changes nothing.
+// ListVersions returns the newer versions: the latest patch of each minor version that is no preview, and each known
+// version for which a bundle is found. It changes nothing.
 func (u *Upgrade) ListVersions(ctx context.Context) (list Versions, err error) {
 	if err := operation.Upgrade.Admit(ctx, u.via); err != nil {
 		return list, err
@@ -132,7 +132,7 @@ func (u *Upgrade) ListVersions(ctx context.Context) (list Versions, err error) {
 	if err != nil {
 		return list, err
 	}
-	versions := slices.Concat(kubeversion.Known().Newest(), slices.Collect(maps.Keys(bundles)))
+	versions := slices.Concat(kubeversion.Known().Released().Newest(), slices.Collect(maps.Keys(bundles)))
 	slices.SortFunc(versions, kubeversion.Compare)
 	for _, v := range slices.Compact(versions) {
 		if !kubeversion.Older(list.From, v) || !kubeversion.Known().Accepts(v) {
