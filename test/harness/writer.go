@@ -93,8 +93,9 @@ func (w *Writer) Await() (revision int64) {
 // Window is a range of revisions that a restore or a recovery has discarded: those above after, and below before.
 type Window struct{ After, Before int64 }
 
-// Check fails the test if an acknowledged write is missing outside of the windows, or still exists inside of one.
-func (w *Writer) Check(discarded ...Window) {
+// Check fails the test if an acknowledged write is missing outside of the windows, or still exists inside of one. It returns
+// the errors of the requests that failed.
+func (w *Writer) Check(discarded ...Window) []error {
 	t := w.c.T
 	t.Helper()
 	acknowledged, failed := w.soFar()
@@ -117,6 +118,7 @@ func (w *Writer) Check(discarded ...Window) {
 	if len(acknowledged) == 0 || len(lost)+len(kept) > 0 {
 		t.Errorf("lost: %v\nnot discarded: %v", lost, kept)
 	}
+	return failed
 }
 
 // KeepWriting writes up to 20 times a second until stop is called. stop fails the test if an acknowledged write is lost, and
@@ -126,9 +128,7 @@ func (c *Cluster) KeepWriting() (stop func() (failed []error)) {
 	return func() []error {
 		c.T.Helper()
 		w.Stop()
-		w.Check()
-		_, failed := w.soFar()
-		return failed
+		return w.Check()
 	}
 }
 

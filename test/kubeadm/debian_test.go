@@ -40,7 +40,11 @@ rm /usr/bin/containerd* /usr/bin/ctr /usr/bin/runc /usr/lib/systemd/system/conta
 
 	life := watch(c, machines)
 	life.isDrained = true
-	t.Log(c.Must("apply", "-f", file, "--take-over", "--yes"))
+	c.KilledAt(`static pod kube-apiserver its manifest was moved`, "apply", "-f", file, "--take-over")
+	if plan := c.Want(2, "plan", "-f", file); strings.Contains(plan, "with the member that it has") {
+		t.Errorf("the interrupted control plane should be repaired first, and not join last:\n%s", plan)
+	}
+	t.Log(c.Must("apply", "-f", file, "--yes"))
 	c.Want(0, "plan", "-f", file)
 	life.asBefore()
 	if got := c.Kubectl("get", "nodes", "-o", "wide"); strings.Contains(got, "containerd://1.") || strings.Contains(got, "SchedulingDisabled") {

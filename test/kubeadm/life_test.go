@@ -59,7 +59,10 @@ func (l *life) asBefore() {
 	t.Helper()
 	service, api := l.service(), l.api()
 	l.writer.Stop()
-	l.writer.Check()
+	// kubeadm's API servers do not drain their connections, so each may cut off one request.
+	if failed, planes := l.writer.Check(), len(controlPlanesOf(l.c, l.machines)); planes > 1 && len(failed) > planes {
+		t.Errorf("requests have failed:\n%v", errors.Join(failed...))
+	}
 	whole := time.Since(l.began)
 	t.Logf("the longest time without an answer: the Service %s, the API %s; all of it took %.0f s", service, api, whole.Seconds())
 	// Each limit is for a quiet machine. On a busy one everything takes longer, and an interruption may take its share of that.

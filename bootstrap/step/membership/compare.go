@@ -247,9 +247,9 @@ func (c *Changes) findJoining(ctx context.Context) error {
 }
 
 // findHalfJoined adds m to the control planes that join if an interrupted run has started only its member: see
-// [Changes.VoteSteps].
+// [Changes.VoteSteps]. One with a controller manager lacks its API server only because a takeover has stopped that.
 func (c *Changes) findHalfJoined(ctx context.Context, m *reach.Machine) error {
-	for _, path := range []string{layout.APIServerManifest, node.LastStateFile} {
+	for _, path := range []string{layout.APIServerManifest, layout.ControllerManifest, node.LastStateFile} {
 		files, err := reach.ReadFiles(ctx, m, []string{path})
 		if err != nil || len(files) > 0 {
 			return exit.OnNode(m.Node.Name, err)

@@ -301,10 +301,8 @@ func (r *Rollout) convergeInPhases(ctx context.Context, m *reach.Machine, sink e
 			return err
 		}
 	}
-	if r.replacesEtcdFirst(m) {
-		if err := r.replaceEtcd(ctx, m, sink); err != nil {
-			return err
-		}
+	if err := r.ReplaceEtcdFirst(ctx, m, sink); err != nil {
+		return err
 	}
 	target := revertibleState(m)
 	steps := []node.State{target}
@@ -361,9 +359,13 @@ func (r *Rollout) StopsAPIServer(m *reach.Machine) bool {
 	return !node.ChangesPod(m.Changes, layout.APIServer) && (node.ChangesPod(m.Changes, "etcd") || r.Etcd.has(m))
 }
 
-// replaceEtcd stops the API server of m, and then gives m its new etcd. The next converge starts the API server again.
+// ReplaceEtcdFirst stops the API server of m, and then gives m its new etcd. The next converge starts the API server again.
 // Without etcd it would accept requests that it cannot answer, and the kubelet would wait a minute for those.
-func (r *Rollout) replaceEtcd(ctx context.Context, m *reach.Machine, sink event.Sink) error {
+// It does nothing unless [Rollout.replacesEtcdFirst].
+func (r *Rollout) ReplaceEtcdFirst(ctx context.Context, m *reach.Machine, sink event.Sink) error {
+	if !r.replacesEtcdFirst(m) {
+		return nil
+	}
 	if err := reach.StopAPIServer(ctx, m, sink); err != nil {
 		return err
 	}

@@ -169,7 +169,7 @@ func MachineSteps(roll *rollout.Rollout, in *components.Input, machines, idle []
 			does = "drained; " + does
 		}
 		steps := step.OnMachines(via, "machines", does, []*reach.Machine{m}, func(ctx context.Context, m *reach.Machine, sink event.Sink) error {
-			return takeOver(ctx, &disruption.Disruption{Via: via, Machine: m, Drain: drain, Joining: joining}, sink)
+			return takeOver(ctx, roll, &disruption.Disruption{Via: via, Machine: m, Drain: drain, Joining: joining}, sink)
 		})
 		if change := steps[0].Run; drain != disruption.NoDrain {
 			steps[0].Run = func(ctx context.Context) error { return roll.Gated(ctx, m, change) }
@@ -209,7 +209,7 @@ func MachineSteps(roll *rollout.Rollout, in *components.Input, machines, idle []
 
 // takeOver takes over the machine of d, and waits until its pods are as healthy as before. Otherwise the only API server could stop
 // while a kubelet still probes them, and their Services would have no endpoints until it is back.
-func takeOver(ctx context.Context, d *disruption.Disruption, sink event.Sink) error {
+func takeOver(ctx context.Context, roll *rollout.Rollout, d *disruption.Disruption, sink event.Sink) error {
 	via, m := d.Via, d.Machine
 	if m.FromKubeadm && (m.Node.Role == config.Worker || m.IsServing(ctx)) {
 		if err := waitTakenOver(ctx, via, sink); err != nil {
@@ -222,7 +222,7 @@ func takeOver(ctx context.Context, d *disruption.Disruption, sink event.Sink) er
 			d.Stops |= disruption.Etcd
 		}
 		d.Do = func(ctx context.Context) error {
-			if err := replaceEtcdService(ctx, via, m, sink); err != nil {
+			if err := replaceEtcd(ctx, roll, m, sink); err != nil {
 				return err
 			}
 			return convergeControlPlane(ctx, via, m, sink)
