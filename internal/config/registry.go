@@ -21,6 +21,8 @@ type Registry struct {
 	CA           string   // certificates (PEM) that are trusted beside the machines' own; "" for none
 	User         string   // "" for no login
 	PasswordFile string   // absolute path on the operator's machine; "" in a stored declaration
+	// UnencryptedLogin lets the login go to a mirror on this host that has plain HTTP.
+	UnencryptedLogin bool
 }
 
 // dockerHub is the name of Docker Hub in image references. Its other host names never appear there.
@@ -64,8 +66,9 @@ func (d *draft) readRegistries(top hclfile.Section) {
 		d.Registries = append(d.Registries, r)
 	}
 	for at, mirror := range plain {
-		if own, _ := d.MirrorBlock(mirror); own.User != "" {
-			d.Errorf(at, "Login without encryption", "Anybody on the way could read the login of registry %q, since this is plain HTTP. Use https://, or remove the login.", own.Host)
+		if own, _ := d.MirrorBlock(mirror); own.User != "" && !own.UnencryptedLogin {
+			d.Errorf(at, "Login without encryption", "Anybody on the way could read the login of registry %q, since this is plain HTTP. "+
+				"Use https://. On a network that you trust, write unencrypted_login = true in that block.", own.Host)
 		}
 	}
 }
@@ -142,6 +145,7 @@ func (d *draft) readLogin(s hclfile.Section, r *Registry) {
 		d.Errorf(s.At("user"), "Bad user", "Expected the name that the registry knows, without a colon. Leave it out if there is none.")
 	}
 	r.User = user
+	r.UnencryptedLogin, _ = s.Bool("unencrypted_login")
 	r.PasswordFile, _ = s.Secret("password_file", "password file", d.opts.ifNeeded(checkPassword))
 	if d.Places.RegistryPassword.Empty() && r.PasswordFile != "" {
 		d.Places.RegistryPassword = s.At("password_file")
@@ -159,6 +163,7 @@ func (w writer) registry(r Registry, withPaths bool) {
 	b.texts("mirrors", r.Mirrors)
 	b.text("ca", r.CA)
 	b.text("user", r.User)
+	b.boolean("unencrypted_login", r.UnencryptedLogin)
 	if withPaths {
 		b.text("password_file", r.PasswordFile)
 	}

@@ -142,6 +142,7 @@ func Schema() *hclfile.BlockType {
 			optional("ca", cty.String),
 			optional("user", cty.String),
 			operatorOnly("password_file", cty.String),
+			optional("unencrypted_login", cty.Bool),
 		}},
 		{Name: "proxy", Once: true, Attrs: []hclfile.Attribute{
 			optional("http_proxy", cty.String),

@@ -241,6 +241,7 @@ registry "docker.io" {
 }
 registry "registry.example.com:5000" {
   user = "robot$puller"
+  unencrypted_login = true
   ca   = <<-EOT
     -----BEGIN CERTIFICATE-----
     MIIBcjCCARegAwIBAgIUU0qq186T/+TlRFBQfVoga4TBLbkwCgYIKoZIzj0EAwIw

@@ -24,6 +24,7 @@ func TestLoginsAndText(t *testing.T) {
 	tokens, tokensSaw := startRegistry(c, "5443", "-bearer", robot, tenant)
 	basic, basicSaw := startRegistry(c, "5444", robot)
 	stranger, strangerSaw := startRegistry(c, "5445", "somebody:else")
+	plain, _ := startRegistry(c, "5447", "-cert=", robot)
 	away := c.Net + ".1:5446" // nothing listens there
 	machine := harness.NodeBlock("cp-1", "control-plane", "11") + fmt.Sprintf(`
 load_balancer "vip" {}
@@ -49,7 +50,12 @@ registry %[2]q {
 registry %[4]q {
   mirrors = ["https://%[1]s"]
 }
-`, tokens, basic, stranger, away, login)
+registry %[6]q {
+  mirrors           = ["http://%[6]s"]
+  unencrypted_login = true
+  %[5]s
+}
+`, tokens, basic, stranger, away, login, plain)
 	}
 	file := c.Write(machine + registries("user = \"robot\"\npassword_file = \"registry-password\""))
 	pull := func(host string) string {
@@ -59,13 +65,13 @@ registry %[4]q {
 	c.Step("apply", func(*testing.T) {
 		c.Must("apply", "-f", file)
 		c.Want(0, "plan", "-f", file)
-		for _, host := range []string{tokens, basic} {
-			c.Exec("cp-1", "ctr", "-n", "k8s.io", "images", "push", "--local", "--skip-verify", "--user", robot,
+		for host, transport := range map[string]string{tokens: "--skip-verify", basic: "--skip-verify", plain: "--plain-http"} {
+			c.Exec("cp-1", "ctr", "-n", "k8s.io", "images", "push", "--local", transport, "--user", robot,
 				host+"/team/app:1", "slipway.local/pause:"+c.ImageTag("pause"))
 		}
 	})
 	c.Part("logins answer challenges", func(t *testing.T) {
-		for what, host := range map[string]string{"tokens": tokens, "Basic": basic, "a mirror with a block": away} {
+		for what, host := range map[string]string{"tokens": tokens, "Basic": basic, "a mirror with a block": away, "plain HTTP": plain} {
 			if said := pull(host); !strings.Contains(said, "Image is up to date") {
 				t.Errorf("the pull with %s fails:\n%s", what, said)
 			}

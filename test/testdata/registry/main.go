@@ -15,7 +15,7 @@ import (
 
 func main() {
 	listen := flag.String("listen", "", "address")
-	cert, key := flag.String("cert", "", "file with the certificate"), flag.String("key", "", "file with its key")
+	cert, key := flag.String("cert", "", "file with the certificate; none for plain HTTP"), flag.String("key", "", "file with its key")
 	bearer := flag.Bool("bearer", false, "give tokens for logins, and answer a login anywhere else with 403, as ghcr.io does")
 	flag.Parse()
 	images, token := registry.New(), rand.Text()
@@ -23,7 +23,7 @@ func main() {
 	if *bearer {
 		challenge = `Bearer realm="https://` + *listen + `/token",service="images"`
 	}
-	log.Fatal(http.ListenAndServeTLS(*listen, *cert, *key, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	http.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		user, password, hasLogin := r.BasicAuth()
 		if r.URL.Path == "/token" && r.Method == http.MethodPost {
 			user, password = r.PostFormValue("username"), r.PostFormValue("password")
@@ -41,5 +41,9 @@ func main() {
 			w.Header().Set("WWW-Authenticate", challenge)
 			http.Error(w, "log in", http.StatusUnauthorized)
 		}
-	})))
+	})
+	if *cert == "" {
+		log.Fatal(http.ListenAndServe(*listen, nil))
+	}
+	log.Fatal(http.ListenAndServeTLS(*listen, *cert, *key, nil))
 }
