@@ -30,7 +30,8 @@ func ParseCompanyChain(text []byte) (CompanyChain, error) {
 	}
 	var chain CompanyChain
 	for _, cert := range certs {
-		if !cert.IsCA || cert.KeyUsage != 0 && cert.KeyUsage&x509.KeyUsageCertSign == 0 {
+		hasOtherUsage := cert.KeyUsage != 0 && cert.KeyUsage&x509.KeyUsageCertSign == 0
+		if !cert.IsCA || hasOtherUsage {
 			return nil, exit.New(exit.Input, describe(cert)+" may not sign certificates",
 				"name only CAs. Ask for an intermediate with CA:TRUE and the key usage keyCertSign")
 		}

@@ -161,7 +161,8 @@ func FromKeyring(text []byte) (*Set, error) {
 		return nil, fmt.Errorf("the keyring %w: use the slipway that wrote it", err)
 	}
 	var file keyringFile
-	if json.Unmarshal(text, &file) != nil || isOlder && len(file.Ancestors) == 0 {
+	err := json.Unmarshal(text, &file)
+	if lacksAncestors := isOlder && len(file.Ancestors) == 0; err != nil || lacksAncestors {
 		return nil, errors.New("the keyring is damaged")
 	}
 	s := newSet()

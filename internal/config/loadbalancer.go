@@ -95,7 +95,8 @@ func (d *draft) readLoadBalancer(s hclfile.Section) {
 func (d *draft) readSharedAddress(s hclfile.Section) (name string) {
 	text, ok := s.Text("address")
 	if !ok {
-		d.unsure = d.unsure || s.Has("address") && !s.IsNull("address")
+		isUnreadable := s.Has("address") && !s.IsNull("address")
+		d.unsure = d.unsure || isUnreadable
 		return ""
 	}
 	address, err := netip.ParseAddr(text)

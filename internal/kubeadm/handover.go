@@ -189,7 +189,7 @@ func extraArguments(c *config.Cluster, program string, flags []effective.Flag) [
 		case f.Value == access.AuthorizationPath && hasAuthorizers:
 			arguments = append(arguments, argument{f.Name, authorizersCopy})
 		case f.Value == access.AuthorizationPath, droppedFlag.MatchString(f.Name):
-		case !isStock || isDeclared || f.Name == issuerFlag && len(c.AcceptedIssuers()) > 1:
+		case !isStock, isDeclared, f.Name == issuerFlag && len(c.AcceptedIssuers()) > 1:
 			arguments = append(arguments, argument{f.Name, f.Value})
 		}
 	}

@@ -76,7 +76,8 @@ func (r *reading) serviceProgram(n config.Node, command []string) program {
 	}
 	maps.DeleteFunc(p.flags, func(flag, _ string) bool { return replacedServiceFlag.MatchString(flag) })
 	for _, flag := range slices.Sorted(maps.Keys(stock)) {
-		if replacedServiceFlag.MatchString(flag) || flag == "listen-metrics-urls" && p.flags[flag] == "" {
+		lacksMetrics := flag == "listen-metrics-urls" && p.flags[flag] == ""
+		if replacedServiceFlag.MatchString(flag) || lacksMetrics {
 			p.flags[flag] = stock[flag]
 		}
 	}

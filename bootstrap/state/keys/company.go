@@ -88,7 +88,7 @@ func ReviewCA(via *reach.Reach, handsOut bool) (warnings []string, _ error) {
 // DescribeUnconstrained returns the warning about a result of [pki.Set.Unconstrained].
 func DescribeUnconstrained(name string) string {
 	return "The CA " + name + " has no name constraints, and its key is on every control plane. " +
-		"Whoever controls the cluster can sign for any name, and the company's clients will believe it"
+		"Whoever controls the cluster can sign for any name, and the company's clients will trust those certificates"
 }
 
 // Renewal returns the certificates for [pki.Set.Extend]: signed, or else those of the CA that c names, if they renew

@@ -295,11 +295,11 @@ func stableAPIs(value string) string {
 }
 
 func auditLog(file string) string {
-	dir := path.Dir(file)
+	dir, isClean := path.Dir(file), path.Clean(file) == file
 	switch {
-	case file == "-" || dir == layout.AuditLogs && path.Clean(file) == file:
+	case file == "-", dir == layout.AuditLogs && isClean:
 		return ""
-	case !path.IsAbs(file) || path.Clean(file) != file || !layout.IsPlainPath(file) || path.Ext(file) != ".log":
+	case !path.IsAbs(file) || !isClean || !layout.IsPlainPath(file) || path.Ext(file) != ".log":
 		return "expected the plain path of a file that ends in .log, such as /srv/audit/api.log, or - for the program's own log"
 	case noPlaceForLogs.MatchString(dir):
 		return "the API server may write to that folder, so it must be one for logs, such as /var/log/audit or /srv/audit"
