@@ -12,6 +12,20 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
+func TestHostPortsKeepTheirIPTables(t *testing.T) {
+	in := load(t, "vip")
+	in.Cluster.Network.Proxy = "nftables"
+	n := in.Cluster.ControlPlanes()[0]
+	for _, had := range []bool{false, true} {
+		in.Facts[n.Name] = node.Facts{Layout: node.Layout{MissingTools: []string{"nft", "iptables"}, OwnIPTables: had}}
+		tools, err := in.netfilterTools(n)
+		has := slices.ContainsFunc(tools, func(r node.Resource) bool { return r.File.Path == layout.Programs+"/iptables" })
+		if err != nil || has != had {
+			t.Errorf("a machine that had the script (%v) gets it: %v, %v", had, has, err)
+		}
+	}
+}
+
 // TestReadOnlyUsrGetsNoFile also checks that the state is valid with all that a machine can lack.
 func TestReadOnlyUsrGetsNoFile(t *testing.T) {
 	in := load(t, "vip")

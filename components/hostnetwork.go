@@ -85,18 +85,23 @@ func service(name string, data map[string]any, restartOn []node.ResourceID) ([]n
 // So the bundle does not grow, and no container starts. The programs are in a hard-linked copy of the layer: containerd
 // can give the number of the layer's snapshot to another image.
 func (in *Input) netfilterTools(n config.Node) ([]node.Resource, error) {
-	network := in.Cluster.Network
-	name, tool := "kube-proxy", "nft" // by default, portmap uses whichever there is
-	commands := [][2]string{{"nft", "/usr/sbin/nft"}}
+	network, machine := in.Cluster.Network, in.Facts[n.Name].Layout
+	name := "kube-proxy" // by default, portmap uses whichever there is
 	if network.HasOwnPlugin() {
 		name = "slipway-network"
 	}
-	if network.HasOwnPlugin() && network.Proxy != "nftables" {
-		tool = "iptables"
-		commands = [][2]string{{tool, "/usr/sbin/xtables-nft-multi iptables"}, {"ip6tables", "/usr/sbin/xtables-nft-multi ip6tables"}}
+	usesIPTables := network.HasOwnPlugin() && network.Proxy != "nftables"
+	var commands [][2]string
+	if !usesIPTables && slices.Contains(machine.MissingTools, "nft") {
+		commands = append(commands, [2]string{"nft", "/usr/sbin/nft"})
 	}
-	if n.Role == config.LoadBalancer || !slices.Contains(in.clusterImages(), name) ||
-		!slices.Contains(in.Facts[n.Name].Layout.MissingTools, tool) {
+	// After a change to nftables, host ports go on using iptables until the machine boots.
+	if (usesIPTables || machine.OwnIPTables) && slices.Contains(machine.MissingTools, "iptables") {
+		for _, tool := range []string{"iptables", "ip6tables"} {
+			commands = append(commands, [2]string{tool, "/usr/sbin/xtables-nft-multi " + tool})
+		}
+	}
+	if n.Role == config.LoadBalancer || !slices.Contains(in.clusterImages(), name) || len(commands) == 0 {
 		return nil, nil
 	}
 	image := in.Payload.Images[name]

@@ -166,6 +166,8 @@ type Layout struct {
 	FileSystems map[string]FileSystem `json:"fileSystems,omitempty"`
 	// MissingTools lists those of nft and iptables of which the machine has no usable one of its own.
 	MissingTools []string `json:"missingTools,omitempty"`
+	// OwnIPTables is set if Slipway has installed its script of that name.
+	OwnIPTables bool `json:"ownIPTables,omitempty"`
 
 	// NoServiceRoute is set if no route leads to one of [FactsRequest.Services] now.
 	NoServiceRoute bool `json:"noServiceRoute,omitempty"`

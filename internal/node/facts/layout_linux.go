@@ -72,6 +72,7 @@ func gatherLayout(
 func installedLayout(inv *inventory.Inventory) (l node.Layout) {
 	l.OptPrograms = inv.Entry(node.KindBinary.ID(layout.OptPrograms+"/containerd")) != nil
 	l.Installed = l.OptPrograms || inv.Entry(node.KindBinary.ID(layout.Programs+"/containerd")) != nil
+	l.OwnIPTables = inv.Entry(node.KindFile.ID(l.Programs()+"/iptables")) != nil
 	l.OwnServiceRoute = inv.Entry(node.KindUnit.ID(layout.RouteService)) != nil
 	for _, e := range inv.Entries {
 		switch {
