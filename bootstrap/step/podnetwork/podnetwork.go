@@ -43,7 +43,7 @@ const (
 	kubeProxy = "kube-proxy"
 )
 
-// Change is a change of kube-proxy's settings, or of the pod network's backend, MTU or enforcement of NetworkPolicies.
+// Change is a change of kube-proxy's settings, or of the pod network's backend, MTU, masquerading or enforcement of NetworkPolicies.
 type Change struct {
 	from, to   settings
 	unfinished bool     // an earlier run has begun one
@@ -93,6 +93,8 @@ func (c *Change) Risks() (risks []string) {
 	}[c.to.backend])
 	add("The MTU of pods", c.from.mtu, c.to.mtu,
 		"Running pods get it, too. If it is too large for the network, large packets are lost")
+	add("Masquerading", c.from.masquerading, c.to.masquerading,
+		"Open connections of pods to the outside may break. Without it, they work only if your routers have routes to the pods")
 	if len(risks) == 0 && c.unfinished {
 		risks = append(risks, "An unfinished change of the network goes on, one node at a time")
 	}
@@ -102,6 +104,7 @@ func (c *Change) Risks() (risks []string) {
 // settings are the network's settings as the objects in a plan have them. The fields of an unchanged object are empty.
 type settings struct {
 	proxy, backend, mtu string
+	masquerading        string
 	proxyConfig         string // kube-proxy's configuration apart from its mode
 	policies            bool
 }
@@ -145,10 +148,16 @@ func (s *settings) readProxy(object string) error {
 }
 
 func (s *settings) readBackend(object string) error {
-	var config struct{ Backend struct{ Type string } }
+	var config struct {
+		Backend      struct{ Type string }
+		NoMasquerade []string
+	}
 	ok, err := readFile(object, "net-conf.json", &config)
-	if s.backend = unknown; ok {
+	if s.backend, s.masquerading = unknown, "all pods"; ok {
 		s.backend = config.Backend.Type
+	}
+	if len(config.NoMasquerade) > 0 {
+		s.masquerading = "none in " + strings.Join(config.NoMasquerade, " and ")
 	}
 	return err
 }

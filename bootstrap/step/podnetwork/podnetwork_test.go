@@ -18,6 +18,7 @@ func TestFind(t *testing.T) {
 	}
 	mode := update("ConfigMap kube-system/kube-proxy", `data: {config.conf: "mode: %s"}`)
 	backend := update("ConfigMap kube-system/slipway-network", `data: {net-conf.json: '{"Backend": {"Type": %q}}'}`)
+	routed := update("ConfigMap kube-system/slipway-network", `data: {net-conf.json: '{"NoMasquerade": [%s]}'}`)
 	flag := update("DaemonSet kube-system/slipway-network", `{metadata: {name: slipway-network}, spec: {template: {spec: {containers: [{command: [%q]}]}}}}`)
 	annotation := update("DaemonSet kube-system/kube-proxy", `metadata: {annotations: {%s: ""}}`)
 	for name, c := range map[string]struct {
@@ -32,6 +33,7 @@ func TestFind(t *testing.T) {
 		"rules would stay":   {mode("ipvs", "iptables"), `proxy = "nftables" first`},
 		"backend":            {backend("host-gw", "vxlan"), "from host-gw to vxlan, one node at a time. UDP port 8472"},
 		"mtu":                {flag("", "--mtu=1300"), "from the detected one to 1300"},
+		"masquerade":         {routed("", `"fd00::/56"`), "Masquerading changes from all pods to none in fd00::/56"},
 		"cut off":            {annotation(heldAnnotation, "other"), "An unfinished change"},
 	} {
 		change, err := Find(&config.Cluster{}, &plan.Plan{Objects: []plan.Object{c.object}})
