@@ -54,12 +54,13 @@ func Open(name, arch string) (_ *File, err error) {
 		return nil, err
 	}
 	// Newer files have both forms. Only that of OCI keeps the images' digests, but not always their names.
-	switch images := f.namedImages(); {
+	images, err := f.namedImages()
+	switch {
 	case len(images) > 0:
 		err = f.readOCI(images, arch)
 	case f.entries["manifest.json"] != nil:
 		err = f.readDocker(arch)
-	default:
+	case err == nil:
 		err = errors.New("it has no image, or one without a name (a tag alone is none): " +
 			"write it with docker save NAME:TAG, or with skopeo copy SOURCE oci-archive:FILE:NAME:TAG")
 	}
@@ -119,7 +120,7 @@ func (f *File) document(name string, into any) ([]byte, error) {
 		return nil, fmt.Errorf("it lacks %s: it was cut off, or written without all platforms", name)
 	}
 	if entry.Size() > maxDocument {
-		return nil, fmt.Errorf("%s has %d bytes, expected some KiB", name, entry.Size())
+		return nil, fmt.Errorf("%s is larger than %d MiB", name, maxDocument>>20)
 	}
 	text, err := io.ReadAll(io.NewSectionReader(entry, 0, entry.Size()))
 	if err == nil {

@@ -149,6 +149,7 @@ func TestRefusals(t *testing.T) {
 		"no name":            {docker(t, "amd64"), "amd64", "save it by its name"},
 		"a bad name":         {docker(t, "amd64", "App:1"), "amd64", "must be lowercase"},
 		"a layer is missing": {append(docker(t, "amd64", "app:1")[:1:1], docker(t, "amd64", "app:1")[3]), "amd64", "lacks a/layer.tar"},
+		"a damaged index":    {[]entry{{name: "index.json", content: "{"}}, "amd64", "index.json: unexpected end"},
 		"no image":           {[]entry{{name: "notes.txt", content: "x"}}, "amd64", "docker save NAME:TAG"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -2,7 +2,6 @@ package imagefile
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -31,16 +30,19 @@ func isAttachment(d ocispec.Descriptor) bool {
 }
 
 // namedImages returns the images in the archive's index. It returns nil if there is no index, or if one has no name.
-func (f *File) namedImages() []ocispec.Descriptor {
+func (f *File) namedImages() ([]ocispec.Descriptor, error) {
+	if f.entries["index.json"] == nil {
+		return nil, nil
+	}
 	var index ocispec.Index
 	if _, err := f.document("index.json", &index); err != nil {
-		return nil
+		return nil, err
 	}
 	images := slices.DeleteFunc(index.Manifests, isAttachment)
 	if slices.ContainsFunc(images, func(d ocispec.Descriptor) bool { return nameOf(d) == "" }) {
-		return nil
+		return nil, nil
 	}
-	return images
+	return images, nil
 }
 
 // readOCI reads images in the standard's layout. Their digests stay as they are.
@@ -113,7 +115,7 @@ func (f *File) candidates(entries []ocispec.Descriptor, arch string) (all []cand
 			return nil, err
 		}
 		if entries = append(entries, either.Manifests...); len(entries) > maxManifests {
-			return nil, errors.New("its index has too many manifests")
+			return nil, fmt.Errorf("its index has more than %d manifests", maxManifests)
 		}
 		if either.Manifests != nil {
 			continue

@@ -20,6 +20,10 @@ import (
 // maxFile bounds a file. The manifests of large operators have a few megabytes.
 const maxFile = 16 << 20
 
+func (r *reader) refuseLarge(at Place) {
+	r.refuse(at, "Unusable manifest", "It is larger than %d MiB. Split it.", maxFile>>20)
+}
+
 // find reads what a path leads to.
 func (r *reader) find(path string) {
 	matches, err := filepath.Glob(path)
@@ -64,7 +68,7 @@ func (r *reader) file(path string, info fs.FileInfo) {
 		r.refuse(at, "Unusable manifest", "It is not a regular file.")
 		return
 	case info.Size() > maxFile:
-		r.refuse(at, "Unusable manifest", "It is larger than %d MiB. Split it.", maxFile>>20)
+		r.refuseLarge(at)
 		return
 	}
 	text, err := textfile.Read(path, maxFile)

@@ -49,10 +49,14 @@ func (r *reader) folder(path string) {
 	})
 }
 
-// inspectResource refuses a resource file without objects, which kustomize would accept. Kustomize reports all
+// inspectResource refuses a resource file that is too large or has no objects, which kustomize would accept. Kustomize reports all
 // other problems of the file.
 func (r *reader) inspectResource(path string, info fs.FileInfo) {
-	if !info.Mode().IsRegular() || info.Size() > maxFile {
+	if !info.Mode().IsRegular() {
+		return
+	}
+	if info.Size() > maxFile {
+		r.refuseLarge(Place{File: r.shown(path)})
 		return
 	}
 	text, err := os.ReadFile(path)

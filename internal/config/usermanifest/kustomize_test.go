@@ -37,6 +37,14 @@ resources: [../base]
 }
 
 // TestMonitoring: the folder that the manual gives to users is taken as it is.
+func TestKustomizeHasTheLimitOfAManifest(t *testing.T) {
+	large := configMap + "# " + strings.Repeat("x", maxFile)
+	_, problems := read(t, "-- a/kustomization.yaml --\nresources: [x.yaml]\n-- a/x.yaml --\n"+large, "a")
+	if !strings.Contains(problems, "x.yaml") || !strings.Contains(problems, "larger than 16 MiB") {
+		t.Errorf("got %q", problems)
+	}
+}
+
 func TestMonitoring(t *testing.T) {
 	docs, err := filepath.Abs("../../../docs")
 	if err != nil {
