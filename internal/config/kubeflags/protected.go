@@ -302,13 +302,13 @@ func auditLog(file string) string {
 	case !path.IsAbs(file) || !isClean || !layout.IsPlainPath(file) || path.Ext(file) != ".log":
 		return "expected the plain path of a file that ends in .log, such as /srv/audit/api.log, or - for the program's own log"
 	case noPlaceForLogs.MatchString(dir):
-		return "the API server may write to that folder, so it must be one for logs, such as /var/log/audit or /srv/audit"
+		return "the API server may write to that folder, so it must be one for logs of this kind alone, such as /var/log/apiserver or /srv/audit"
 	}
 	return ""
 }
 
 // noPlaceForLogs matches the folders of the system, those that a boot empties, and those that hold the cluster's data.
-var noPlaceForLogs = regexp.MustCompile(`^/(opt|home|var|var/lib)?$|` +
+var noPlaceForLogs = regexp.MustCompile(`^/(opt|home|var|var/lib|var/log)?$|` +
 	`^/(bin|boot|dev|etc|lib|lib64|proc|root|run|sbin|sys|tmp|usr|opt/cni|var/(run|spool|tmp|log/pods)|var/lib/(cni|containerd|etcd|kubelet|slipway))(/|$)`)
 
 // ListenFlag returns the flag that can make program listen on all addresses of its machine.

@@ -124,6 +124,7 @@ func TestProtectionsStay(t *testing.T) {
 		{server, "audit-log-path", "/var/log/apiserver/audit.log", ""},
 		{server, "audit-log-path", "/home/ann/.ssh/authorized_keys", "ends in .log"},
 		{server, "audit-log-path", "/etc/kubernetes/manifests/audit.log", "one for logs"},
+		{server, "audit-log-path", "/var/log/audit.log", "one for logs"},
 		{server, "audit-log-path", "/audit.log", "one for logs"},
 		{server, "audit-log-maxage", "90", ""},
 		{server, "etcd-prefix", "/other", "nothing finds them"},
