@@ -36,8 +36,11 @@ func chooseIssuer(via *reach.Reach, in *components.Input, installed []installedF
 	return nil
 }
 
-// IssuerWarnings returns a warning if the file names an issuer whose tokens Azure cannot verify.
+// IssuerWarnings returns a warning if the file names an issuer whose tokens a cloud cannot verify.
 func IssuerWarnings(c *config.Cluster, keys *pki.Set) []string {
+	if c.Issuer != "" && !strings.HasPrefix(c.Issuer, "https://") {
+		return []string{"service_account_issuer does not begin with https://, so nobody outside the cluster can verify its tokens"}
+	}
 	if c.Issuer == "" || keys.SignsTokensWithRSA() {
 		return nil
 	}
