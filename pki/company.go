@@ -6,6 +6,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/rsa"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/base/textfile"
 	"github.com/slipway/slipway/internal/config"
 )
 
@@ -23,10 +25,11 @@ type CompanyChain []*x509.Certificate
 
 // ParseCompanyChain returns the chain in a PEM text, whose certificates may have any order.
 func ParseCompanyChain(text []byte) (CompanyChain, error) {
-	certs := FindCertificates(text)
+	certs := FindCertificates(textfile.SplitPEM(text))
 	if len(certs) == 0 {
 		return nil, exit.New(exit.Input, "it holds no certificate in PEM",
-			"convert DER with `openssl x509 -inform der -in FILE`, and PKCS #7 with `openssl pkcs7 -print_certs -in FILE`")
+			"convert DER with `openssl x509 -inform der -in FILE`, PKCS #12 with `openssl pkcs12 -nokeys -in FILE`, "+
+				"and PKCS #7 with `openssl pkcs7 -print_certs -in FILE`, which needs -inform der for a binary file")
 	}
 	var chain CompanyChain
 	for _, cert := range certs {
@@ -63,6 +66,13 @@ func (c CompanyChain) Name() string { return describe(c[0]) }
 // Hash returns the [Set.CAHash] of a cluster that has this CA.
 func (c CompanyChain) Hash() string { return caHash(encodeCertificates(c[:1])) }
 
+// ErrCompanyKey matches the errors of [CompanyChain.WithKey] that are about the key.
+var ErrCompanyKey = errors.New("the key")
+
+func keyError(fault, remedy string) error {
+	return exit.Errorf(exit.Input, "%w %s", ErrCompanyKey, fault).WithRemedy(remedy)
+}
+
 // WithKey returns the CA for [CreateUnder] or [Set.BeginRotationTo]. keyText is the intermediate's key, in PEM. WithKey
 // checks that a client which trusts only the root would accept the API servers of cluster. Errors never quote the key.
 func (c CompanyChain) WithKey(keyText []byte, cluster *config.Cluster, now time.Time) (KeyPair, error) {
@@ -72,7 +82,7 @@ func (c CompanyChain) WithKey(keyText []byte, cluster *config.Cluster, now time.
 	}
 	ca := KeyPair{Cert: encodeCertificates(c), Key: key}
 	if _, err := ca.parse(); err != nil {
-		return KeyPair{}, exit.New(exit.Input, "the key does not belong to "+c.Name(), "name the key from which its request was made")
+		return KeyPair{}, keyError("does not belong to "+c.Name(), "name the key from which its request was made")
 	}
 	least := cluster.PKI.Lifetime / 10
 	for below, cert := range c {
@@ -110,10 +120,10 @@ func parseCompanyKey(text []byte) ([]byte, error) {
 	key, err := keyutil.ParsePrivateKeyPEM(text)
 	switch {
 	case err != nil && bytes.Contains(text, []byte("ENCRYPTED")):
-		return nil, exit.New(exit.Input, "the key has a passphrase", `decrypt it into a variable, and name that as "env:CA_KEY": `+
+		return nil, keyError("has a passphrase", `decrypt it into a variable, and name that as "env:CA_KEY": `+
 			"`export CA_KEY=\"$(openssl pkey -in FILE)\"`")
 	case err != nil:
-		return nil, exit.New(exit.Input, "the key is not in PEM", "convert it with `openssl pkey -in FILE`")
+		return nil, keyError("is not in PEM", "convert it with `openssl pkey -in FILE`")
 	}
 	bits := 0
 	switch key := key.(type) {
@@ -123,7 +133,7 @@ func parseCompanyKey(text []byte) ([]byte, error) {
 		bits = key.Curve.Params().BitSize
 	}
 	if bits < 256 {
-		return nil, exit.New(exit.Input, "the key is neither RSA with at least 2048 bits nor ECDSA with at least 256",
+		return nil, keyError("is neither RSA with at least 2048 bits nor ECDSA with at least 256",
 			"ask for an intermediate with such a key")
 	}
 	return keyutil.MarshalPrivateKeyToPEM(key.(crypto.Signer))
@@ -180,23 +190,45 @@ func (s *Set) RefusedNames(cluster *config.Cluster, now time.Time) []string {
 	return refused
 }
 
-// Unconstrained returns the name of the newest Kubernetes CA if it is an intermediate that may sign for any DNS name, and
-// otherwise "".
-func (s *Set) Unconstrained() string {
+// NewestChain returns the newest Kubernetes CA with its known issuers if it is an intermediate, and otherwise nil.
+func (s *Set) NewestChain() CompanyChain {
 	text := s.authorities[KubernetesCA].Cert
 	if next, rotates := s.history.Standby[KeyKubernetesCA]; rotates && s.history.Phase == Trusting {
 		text = next.Public
 	}
-	certs := FindCertificates(text)
-	permitsSome := func(cert *x509.Certificate) bool { return len(cert.PermittedDNSDomains) > 0 }
-	if !isIntermediate(text) || slices.ContainsFunc(pathOf(certs[0], certs), permitsSome) {
-		return ""
+	if !isIntermediate(text) {
+		return nil
 	}
-	return describe(certs[0])
+	certs := FindCertificates(text)
+	return pathOf(certs[0], certs)
+}
+
+// Warnings returns what the operator should know before the control planes get this CA. lifetime is that of certificates.
+// A nil chain has none.
+func (c CompanyChain) Warnings(lifetime time.Duration, now time.Time) (warnings []string) {
+	if c == nil {
+		return nil
+	}
+	if !slices.ContainsFunc(c, func(cert *x509.Certificate) bool { return len(cert.PermittedDNSDomains) > 0 }) {
+		warnings = append(warnings, "The CA "+c.Name()+" has no name constraints, and its key is on every control plane. "+
+			"Whoever controls the cluster can sign for any name, and the company's clients will trust those certificates")
+	}
+	if end := c[0].NotAfter; end.Before(now.Add(lifetime)) {
+		warnings = append(warnings, "The CA "+c.Name()+" ends on "+end.Format(time.DateOnly)+", and the cluster stops then. "+
+			"Have it signed again before, and run `slipway certs extend`")
+	}
+	return warnings
 }
 
 // Renews reports whether c is a later certificate of the Kubernetes CA of s.
 func (c CompanyChain) Renews(s *Set) bool {
 	own, err := s.authorities[KubernetesCA].certificate()
 	return err == nil && isSameCA(c[0], own) && c[0].NotAfter.After(own.NotAfter)
+}
+
+// Suffices reports whether an extension of s needs no other certificate than c. It does if c renews the Kubernetes CA,
+// or is that CA and far from its end, as it is when an extension is repeated.
+func (c CompanyChain) Suffices(s *Set, now time.Time) bool {
+	own, err := s.authorities[KubernetesCA].certificate()
+	return c.Renews(s) || (err == nil && c[0].Equal(own) && now.Before(warningTime(own)))
 }

@@ -102,6 +102,20 @@ func TestCompanyChainHasAnyOrder(t *testing.T) {
 }
 
 // In each phase from a self-signed CA to an intermediate, to a second one and back, the issuers give nobody a login.
+func TestCompanyChainAsCatJoinsIt(t *testing.T) {
+	root := pkitest.Root(t, testNow)
+	own, mark := root.Intermediate(t, "prod", testNow).PEM(), []byte("\ufeff")
+	for name, text := range map[string][]byte{
+		"no final line break": slices.Concat(bytes.TrimSpace(own), root.PEM()),
+		"byte order marks":    slices.Concat(mark, own, mark, root.PEM()),
+		"both":                slices.Concat(mark, bytes.TrimSpace(own), mark, root.PEM()),
+	} {
+		if chain, err := ParseCompanyChain(text); err != nil || len(chain) != 2 {
+			t.Errorf("%s: got %d certificates, %v", name, len(chain), err)
+		}
+	}
+}
+
 func TestCompanyCAThroughRotations(t *testing.T) {
 	c, root := testCluster(), pkitest.Root(t, testNow)
 	s, sibling := create(t, c), root.Intermediate(t, "sibling", testNow)
@@ -175,12 +189,35 @@ func TestRenewedCompanyCAReachesServersAndWorkers(t *testing.T) {
 	}
 }
 
+func TestExtensionUnderACompanyCanBeRepeated(t *testing.T) {
+	c, holder := testCluster(), pkitest.Root(t, testNow).Intermediate(t, "cluster", testNow)
+	s, end := createUnder(t, holder, c), testNow.AddDate(6, 0, 0)
+	text := holder.Renewed(t, end).Chain()
+	chain, err := ParseCompanyChain(text)
+	must(t, err)
+	for _, isFirst := range []bool{true, false} {
+		if !chain.Suffices(s, testNow) {
+			t.Fatalf("the renewed certificate does not suffice (first run: %v)", isFirst)
+		}
+		if changed, err := s.Extend(c.PKI.CALifetime, text, testNow); err != nil || changed != isFirst {
+			t.Errorf("Extend() = %v, %v, want %v", changed, err, isFirst)
+		}
+	}
+	if chain.Suffices(s, end.AddDate(0, -1, 0)) {
+		t.Error("a certificate that ends in a month counts as extended")
+	}
+}
+
 func TestConstraintsAreReviewed(t *testing.T) {
 	c, root := testCluster(), pkitest.Root(t, testNow)
 	open := createUnder(t, root.Intermediate(t, "prod", testNow), c)
 	narrow := createUnder(t, root.Intermediate(t, "prod", testNow, permit(apiServerDomains...)), c)
-	if open.Unconstrained() == "" || narrow.Unconstrained() != "" || create(t, c).Unconstrained() != "" {
+	warnings := func(s *Set, now time.Time) string { return strings.Join(s.NewestChain().Warnings(year, now), "\n") }
+	if !strings.Contains(warnings(open, testNow), "no name constraints") || warnings(narrow, testNow)+warnings(create(t, c), testNow) != "" {
 		t.Error("another CA than the one without constraints is named")
+	}
+	if got := warnings(narrow, testNow.AddDate(4, 6, 0)); !strings.Contains(got, "ends on") {
+		t.Errorf("a CA that ends before its certificates gets the warnings %q", got)
 	}
 	c.PKI.ExtraSANs = append(c.PKI.ExtraSANs, "k8s.example.org", "192.0.2.1")
 	if got := narrow.RefusedNames(c, testNow); !slices.Equal(got, []string{"192.0.2.1", "k8s.example.org"}) || open.RefusedNames(c, testNow) != nil {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/textfile"
 )
 
 // ErrRotating says that a rotation must finish first.
@@ -31,7 +32,7 @@ func (s *Set) Extend(lifetime time.Duration, signed []byte, now time.Time) (bool
 	if s.history.Phase != NotRotating && !now.After(s.CAsEnd()) {
 		return false, ErrRotating
 	}
-	given, extended := FindCertificates(signed), map[string]KeyPair{}
+	given, extended := FindCertificates(textfile.SplitPEM(signed)), map[string]KeyPair{}
 	usesSigned := false
 	for _, a := range Authorities() {
 		own := s.authorities[a.Name]
@@ -119,7 +120,7 @@ func checkSigned(a Authority, next, old, issuer *x509.Certificate, now time.Time
 
 // intermediateError returns the refusal to extend the intermediate CA a. It names a rotation only if one can begin.
 func intermediateError(a Authority, cert *x509.Certificate, now time.Time) error {
-	remedy := "have that CA sign it again with the same subject, key and key identifier, and add --signed FILE with the result"
+	remedy := "have that CA sign it again with the same subject, key and key identifier, and name the result in ca_certificate or with --signed FILE"
 	if now.Before(cert.NotAfter) {
 		remedy += ". Or replace it: `slipway certs rotate " + string(a.Key()) + "`"
 	}

@@ -255,6 +255,10 @@ func (s *Set) Expiries() []Expiry {
 // half of a short life.
 func CANotice(lifetime time.Duration) time.Duration { return min(365*24*time.Hour, lifetime/2) }
 
+func warningTime(ca *x509.Certificate) time.Time {
+	return ca.NotAfter.Add(-CANotice(ca.NotAfter.Sub(ca.NotBefore)))
+}
+
 // CAWarningTime returns the time from which operators are warned that one of the CAs ends.
 func (s *Set) CAWarningTime() (first time.Time) {
 	for _, kp := range s.authorities {
@@ -262,7 +266,7 @@ func (s *Set) CAWarningTime() (first time.Time) {
 		if err != nil {
 			continue // every constructor checks the certificates
 		}
-		if from := cert.NotAfter.Add(-CANotice(cert.NotAfter.Sub(cert.NotBefore))); first.IsZero() || from.Before(first) {
+		if from := warningTime(cert); first.IsZero() || from.Before(first) {
 			first = from
 		}
 	}

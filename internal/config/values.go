@@ -8,6 +8,7 @@ import (
 	"k8s.io/client-go/util/cert"
 
 	"github.com/slipway/slipway/internal/base/secret"
+	"github.com/slipway/slipway/internal/base/textfile"
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
@@ -18,7 +19,7 @@ func authorities(s hclfile.Section, name string) string {
 	if !ok {
 		return ""
 	}
-	certs, err := cert.ParseCertsPEM([]byte(text))
+	certs, err := cert.ParseCertsPEM(textfile.SplitPEM([]byte(text)))
 	switch {
 	case strings.Contains(text, "PRIVATE KEY-----"):
 		s.Errorf(s.At(name), "Secret in the file", "%s holds a private key, and every node may read this setting. Name a file that holds the authority's certificate alone.", from)

@@ -78,8 +78,10 @@ func (o Options) plan(ctx context.Context, via *reach.Reach) (*Plan, error) {
 		p.Resumes = keys.Rotation().Phase
 		ended, err = o.begin(keys, via)
 		p.Notes = describeEnded(ended)
-		if name := keys.Unconstrained(); name != "" && slices.Contains(keys.Rotation().Keys, pki.KeyKubernetesCA) {
-			p.Notes = append(p.Notes, clusterkeys.DescribeUnconstrained(name))
+		if next := keys.NewestChain(); next != nil && slices.Contains(keys.Rotation().Keys, pki.KeyKubernetesCA) {
+			p.Notes = append(p.Notes, next.Warnings(via.Cluster.PKI.Lifetime, time.Now())...)
+			p.Notes = append(p.Notes, "The new CA is "+next.Name()+". Programs with OpenSSL, such as curl, that trust only the present CA "+
+				"refuse the API servers as soon as these use it. They need the company's root, or the new kube-root-ca.crt")
 		}
 		return err
 	})

@@ -1,6 +1,7 @@
 package keys
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -35,9 +36,13 @@ func CompanyCA(c *config.Cluster) (pki.KeyPair, error) {
 		key, err = textfile.Decode(key)
 	}
 	if err != nil {
-		return pki.KeyPair{}, exit.Errorf(exit.Input, "the CA's key, %s: %w", c.PKI.Company.Key, err)
+		return pki.KeyPair{}, exit.Errorf(exit.Input, "the CA's key, %s: %w", c.PKI.Company.Key, err).
+			WithRemedy("a new cluster and a rotation need the key of " + chain.Name() + ", in a file with mode 0600")
 	}
 	ca, err := chain.WithKey(key, c, time.Now())
+	if errors.Is(err, pki.ErrCompanyKey) {
+		return ca, fmt.Errorf("%s: %w", c.PKI.Company.Key, err)
+	}
 	return ca, blameCompanyCA(c, err)
 }
 
@@ -79,22 +84,16 @@ func ReviewCA(via *reach.Reach, handsOut bool) (warnings []string, _ error) {
 		warnings = append(warnings, "Clients that trust only the company's root will refuse API servers, because the CA's name constraints exclude "+
 			sanitize.Line(strings.Join(names, ", "))+". Choose other names, or rotate to a CA that permits these")
 	}
-	if name := own.Unconstrained(); handsOut && name != "" {
-		warnings = append(warnings, DescribeUnconstrained(name))
+	if handsOut {
+		warnings = append(warnings, own.NewestChain().Warnings(c.PKI.Lifetime, time.Now())...)
 	}
 	return warnings, nil
 }
 
-// DescribeUnconstrained returns the warning about a result of [pki.Set.Unconstrained].
-func DescribeUnconstrained(name string) string {
-	return "The CA " + name + " has no name constraints, and its key is on every control plane. " +
-		"Whoever controls the cluster can sign for any name, and the company's clients will trust those certificates"
-}
-
-// Renewal returns the certificates for [pki.Set.Extend]: signed, or else those of the CA that c names, if they renew
-// that of own.
+// Renewal returns the certificates for [pki.Set.Extend]: signed, or else those of the CA that c names, if they
+// suffice for own.
 func Renewal(c *config.Cluster, own *pki.Set, signed []byte) []byte {
-	if chain, _ := CompanyChain(c); signed == nil && chain != nil && chain.Renews(own) { // a plan reports a broken one
+	if chain, _ := CompanyChain(c); signed == nil && chain != nil && chain.Suffices(own, time.Now()) { // a plan reports a broken one
 		return []byte(c.PKI.Company.Certificates)
 	}
 	return signed

@@ -22,6 +22,7 @@ import (
 	"github.com/slipway/slipway/internal/backup/store/s3keys"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/base/secret"
+	"github.com/slipway/slipway/internal/base/textfile"
 )
 
 // Bucket is the location of archives in an object store, with the connection settings. It holds no secrets.
@@ -80,7 +81,7 @@ func S3(b Bucket, source string) (Store, error) {
 	}
 	if b.CA != nil {
 		roots := x509.NewCertPool()
-		if !roots.AppendCertsFromPEM(b.CA) {
+		if !roots.AppendCertsFromPEM(textfile.SplitPEM(b.CA)) {
 			return nil, errors.New("the authority of the object store: no certificate in PEM form")
 		}
 		transport.TLSClientConfig = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}

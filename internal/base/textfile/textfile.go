@@ -2,6 +2,7 @@
 package textfile
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -49,4 +50,11 @@ func ReadBytes(path string, limit int64) ([]byte, error) {
 		return nil, fmt.Errorf("is larger than %d MiB", limit>>20)
 	}
 	return nil, fmt.Errorf("is larger than %d KiB", limit>>10)
+}
+
+// SplitPEM returns text with each PEM block on lines of its own. Files that were joined by cat can have byte order marks
+// between the blocks, or no line break. Go's parser would skip those blocks.
+func SplitPEM(text []byte) []byte {
+	text = bytes.ReplaceAll(text, []byte("\ufeff"), nil)
+	return bytes.ReplaceAll(text, []byte("-----BEGIN "), []byte("\n-----BEGIN "))
 }
