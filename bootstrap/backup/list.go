@@ -166,7 +166,7 @@ func (l *ArchiveList) others(ctx context.Context, via *reach.Reach) error {
 func AdoptArchives(writer string) operation.Operation[*operation.Plan] {
 	return operation.New(operation.AdoptArchives, func(ctx context.Context, via *reach.Reach, p *operation.Plan) error {
 		if via.Cluster.Backup == nil {
-			return exit.FlagErrorf("accept prune-backups", "it needs a backup block in the cluster file. Without one, delete the former backups yourself")
+			return exit.FlagErrorf("accept prune-backups", "the cluster file turns backups off, so delete the former ones yourself")
 		}
 		l, err := List(ctx, via, false)
 		if err != nil {

@@ -198,7 +198,7 @@ completely. To test whether a backup can be restored, run slipway backup verify.
 
 After a restore, the backups of the original cluster stay. The original may still be running,
 because a restored cluster can be a test copy. So scheduled backups count and delete only backups
-that this cluster has written. With a backup block and without PLACE, list reports the others at the
+that this cluster has written. Without PLACE, list reports the others at the
 end, with the ID of their etcd. If this cluster has replaced the original for good, run
 slipway backup create --accept prune-backups=ID: then those backups are deleted, too, when newer
 ones are made.

@@ -524,7 +524,7 @@ type extendHereFlags struct {
 func (f *extendHereFlags) add(cmd *cobra.Command) {
 	durationVar(cmd.Flags(), &f.lifetime, "ca-lifetime", 0, "without a cluster file: how long the CAs last from now (default: ca_lifetime)")
 	cmd.Flags().StringVar(&f.bundle, "bundle", "",
-		"without a cluster file: bundle of the version that runs (default: found beside the program, in . or in ./build)")
+		"without a cluster file: bundle of the version that runs (default: found beside the program, in ., ./build or ~/.cache/slipway/bundles)")
 }
 
 // extendHere is slipway certs extend on the machine here of the cluster c, which was made by hand.

@@ -40,7 +40,7 @@ func newInit() *cobra.Command {
 		Short: "Create a cluster on this machine, without SSH",
 		Long: `Init makes this machine the first control plane of a new cluster. Run it as root on the machine
 itself. By default the node has the host's name and the address of the default route, and runs the
-newest Kubernetes version for which it finds a bundle.
+newest stable Kubernetes version for which it finds a bundle.
 
 Without --single, it then prints the commands with which other machines join. They are valid for a
 day. That for control planes is valid for two hours, and is printed only on a terminal, because its
@@ -107,7 +107,7 @@ run slipway reset.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVarP(&b.File, "file", "f", "", "cluster file that declares this machine; replaces the flags that describe the cluster")
-	flags.StringVar(&b.Bundle, "bundle", "", "bundle file (default: found beside the program, in . or in ./build)")
+	flags.StringVar(&b.Bundle, "bundle", "", "bundle file (default: found beside the program, in ., ./build or ~/.cache/slipway/bundles)")
 	(*trustFlag)(&b.TrustedBundles).add(cmd)
 	flags.StringVar(&b.Name, "name", "", `the cluster's name (default "kubernetes")`)
 	flags.StringVar(&b.Kubernetes, "kubernetes", "", "Kubernetes version (default: the bundle's)")

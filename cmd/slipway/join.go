@@ -91,7 +91,7 @@ reset.`,
 	flags.StringVar(&j.CertificateKey, "certificate-key", "", "the certificate key; other users can see it in the process list")
 	flags.StringVar(&keyFile, "certificate-key-file", "", "file, pipe or env:NAME with the certificate key; - for standard input")
 	flags.StringSliceVar(&j.CAHashes, "ca-hash", nil, "hash of the cluster's certificate authority, sha256:…")
-	flags.StringVar(&j.Bundle, "bundle", "", "bundle file (default: found beside the program, in . or in ./build)")
+	flags.StringVar(&j.Bundle, "bundle", "", "bundle file (default: found beside the program, in ., ./build or ~/.cache/slipway/bundles)")
 	(*trustFlag)(&j.TrustedBundles).add(cmd)
 	flags.StringVar(&j.Node, "node-name", "", "the node's name (default: the host's)")
 	flags.Var(familyFlag{&j.Address, &j.SecondaryAddress}, "address", "this machine's address in the cluster, or two for dual-stack (default: the one that leads to ENDPOINT)")

@@ -72,7 +72,7 @@ A word means the same in every command that has it:
 Exit codes:
   0  success
   1  failure
-  2  changes are pending (plan, --dry-run, fmt --check)
+  2  changes are pending (plan, --dry-run, fmt --check, backup diff), or backup verify is incomplete
   3  the file or a flag is wrong, or consent is missing
   4  a machine is unreachable or unfit
   5  etcd has lost its quorum

@@ -260,7 +260,7 @@ func (h *hereFlags) add(cmd *cobra.Command) {
 	flags.StringVar(&h.Node, "node-name", "", "with --here: the node's name (default: the host's)")
 	flags.Var(familyFlag{&h.Address, &h.SecondaryAddress}, "address", "with --here: this machine's address in the cluster, or two for dual-stack (default: the one in the endpoint's network, or that of the default route)")
 	flags.StringVar(&h.Kubernetes, "kubernetes", "", "with --here: Kubernetes version, to return to the one before an upgrade (default: the cluster's)")
-	flags.StringVar(&h.Bundle, "bundle", "", "with --here: bundle file (default: found beside the program, in . or in ./build)")
+	flags.StringVar(&h.Bundle, "bundle", "", "with --here: bundle file (default: found beside the program, in ., ./build or ~/.cache/slipway/bundles)")
 	cmd.MarkFlagsMutuallyExclusive("here", "file")
 }
 

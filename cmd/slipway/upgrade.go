@@ -55,7 +55,7 @@ type byHand struct {
 }
 
 func (f *byHand) add(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.bundle, "bundle", "", "bundle of the new version (default: found beside the program, in . or in ./build)")
+	cmd.Flags().StringVar(&f.bundle, "bundle", "", "bundle of the new version (default: found beside the program, in ., ./build or ~/.cache/slipway/bundles)")
 	f.trusted.add(cmd)
 	timeoutFlag(cmd.Flags(), &f.timeout)
 }

@@ -88,7 +88,7 @@ func NewHealthGate(ctx context.Context, via *reach.Reach, m *reach.Machine, sink
 	g.notReady, g.brokenWorkloads, g.brokenServices = broken[0] != nil, append(workloads, dead...), broken[2] != nil
 	if err := errors.Join(broken...); err != nil {
 		sink.Emit(event.Event{Kind: event.Warning,
-			Message: "was in trouble before the change, which is not judged by that: " + err.Error()})
+			Message: "it was unhealthy before the change, so its gate leaves this out: " + err.Error()})
 	}
 	return g, nil
 }

@@ -36,7 +36,7 @@ const (
 )
 
 // What etcd needs of its disk: 99 of 100 syncs within 10 ms. From 50 ms on leaders are lost to a slow disk, since members hear
-// from each other every 100 ms. https://etcd.io/docs/v3.6/faq/#what-does-the-etcd-warning-failed-to-send-out-heartbeat-on-time-mean
+// from each other every 200 ms. https://etcd.io/docs/v3.6/faq/#what-does-the-etcd-warning-failed-to-send-out-heartbeat-on-time-mean
 const (
 	slowSync    = 10 * time.Millisecond
 	tooSlowSync = 50 * time.Millisecond
