@@ -11,7 +11,7 @@ import (
 )
 
 // BenchmarkScale has 1,000 pods, 100 of them on this node, and 200 policies. All are in one namespace, and every policy selects a pod of this node.
-// docs/manual/policies.md has the command.
+// docs/design/network.md has the command.
 func BenchmarkScale(b *testing.B) {
 	n := newNode(b)
 	server, client := n.localPod("pod-0", 2), n.remotePod("shop", "pod-100", 2)
