@@ -44,7 +44,7 @@
     keys: ['kube-(apiserver|controller-manager|scheduler) --profiling', 'kubelet enableProfilingHandler']
   - what: API servers and kubelets have only ECDHE and AES-GCM ciphers for TLS 1.2
     why: The others are weak
-    hcl: component "kube-apiserver" { flags = { tls-cipher-suites = "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256" } }
+    hcl: component "kube-apiserver" { flags = { tls-cipher-suites = "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256" } }
     keys: ['kube-apiserver --tls-(cipher-suites|min-version)', 'kubelet tls(CipherSuites.*|MinVersion)', 'etcd --tls-min-version']
   - what: Requests are recorded in an audit log of at most 1.1 GB on each control plane
     why: Nobody can turn it on after a break-in
