@@ -55,8 +55,9 @@ BACKUP can also be etcd's data that Slipway has moved aside: NODE:/PATH on a mac
 that folder or of its file snap/db. After destroy or reset, the keys that were moved aside are used.
 
 If the file declares no control plane of the cluster, restore makes a copy with an identity of its
-own, as for a rehearsal. A copy changes no machine of the original. After a disaster, or to move the
-cluster, add --accept replace-original.
+own, as for a rehearsal. A copy changes no machine of the original. The cluster also counts as a copy
+if an old control plane does not answer. After a disaster, or to move the cluster, add
+--accept replace-original.
 
 Two clusters must never run side by side. Restore stops and cleans old control planes that are no
 longer in the file, if they answer. If one does not answer, it may be dead or only unreachable:
