@@ -5,10 +5,12 @@ package upgrade
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -93,6 +95,54 @@ func TestEarlierRelease(t *testing.T) {
 				t.Errorf("%s differs:\n%s", m, harness.DiffLines(pristine[m], now))
 			}
 		}
+	})
+}
+
+// TestEarlierReleaseByHand lets the last release make a cluster with init and join. This program upgrades it machine by machine,
+// makes a backup, and lets another worker join.
+func TestEarlierReleaseByHand(t *testing.T) {
+	t.Setenv("KUBERNETES", harness.PreviousVersion)
+	tree := harness.BuildRelease(t, lastRelease(t), harness.PreviousVersion)
+	c := harness.NewCluster(t, "earlyhand", "10.55.1", "cp-1=11", "cp-2=12", "cp-3=13", "w-1=21", "w-2=22")
+	planes := harness.PlaneNames(1, 2, 3)
+	nodes := append(slices.Clone(planes), "w-1")
+	binary, root := c.Binary, c.Root
+	c.Binary, c.Root = filepath.Join(tree, "bin", "slipway"), tree
+	c.Bring(nodes...)
+	c.BeganByHand(planes)
+
+	c.Binary, c.Root = binary, root
+	t.Setenv("KUBERNETES", harness.DefaultVersion)
+	c.Bring(append(nodes, "w-2")...)
+	const bundle = " --bundle /opt/slipway.bundle"
+	c.Step("the upgrade", func(t *testing.T) {
+		stop := polls(c, "w-1")
+		c.By("cp-1", 2, "slipway upgrade node", "upgrade plan "+harness.DefaultVersion+bundle)
+		c.By("cp-1", 0, "Next, on cp-2, cp-3", "upgrade apply --yes "+harness.DefaultVersion+bundle)
+		for _, m := range nodes[1:] {
+			c.By(m, 0, "", "upgrade node --yes"+bundle)
+		}
+		c.By("cp-3", 0, "on every machine", "upgrade finish"+bundle)
+		asked, failed, longest := stop()
+		t.Logf("the API through the shared address: %d requests, %d failed, at most %s in a row", asked, failed, longest)
+		upgradedByHand(c, nodes)
+		c.RunsEtcdOf(harness.DefaultVersion, planes...)
+	})
+	c.Step("it has today's defaults", func(*testing.T) {
+		for _, m := range nodes {
+			c.Exec(m, "systemctl", "is-active", "slipway-firewall")
+		}
+		c.Exec("cp-2", "systemctl", "start", "slipway-backup.service")
+		c.Exec("cp-2", "sh", "-ec", "ls /var/backups/slipway/*.slipway")
+	})
+	c.Step("a worker joins", func(t *testing.T) {
+		c.By("w-2", 0, "is a node of the cluster", c.Ticket("w-2"))
+		harness.Eventually(t, time.Minute, "a healthy cluster", func() error {
+			if out := c.Said("cp-1", "status"); !strings.HasSuffix(out, "exit 0\n") {
+				return errors.New(out)
+			}
+			return nil
+		})
 	})
 }
 
