@@ -33,8 +33,7 @@ func ParseCompanyChain(text []byte) (CompanyChain, error) {
 	}
 	var chain CompanyChain
 	for _, cert := range certs {
-		hasOtherUsage := cert.KeyUsage != 0 && cert.KeyUsage&x509.KeyUsageCertSign == 0
-		if !cert.IsCA || hasOtherUsage {
+		if !maySign(cert) {
 			return nil, exit.New(exit.Input, describe(cert)+" may not sign certificates",
 				"name only CAs. Ask for an intermediate with CA:TRUE and the key usage keyCertSign")
 		}
@@ -56,6 +55,12 @@ func ParseCompanyChain(text []byte) (CompanyChain, error) {
 			"have it sign an intermediate CA for this cluster alone, and put both certificates into the file")
 	}
 	return chain, nil
+}
+
+// maySign reports whether cert may sign certificates. Without key usages, a CA may do everything.
+func maySign(cert *x509.Certificate) bool {
+	hasUsage := cert.KeyUsage == 0 || cert.KeyUsage&x509.KeyUsageCertSign != 0
+	return cert.IsCA && hasUsage
 }
 
 func describe(cert *x509.Certificate) string { return fmt.Sprintf("%.100q", cert.Subject.String()) }
@@ -211,7 +216,7 @@ func (c CompanyChain) Warnings(lifetime time.Duration, now time.Time) (warnings 
 	}
 	if !slices.ContainsFunc(c, func(cert *x509.Certificate) bool { return len(cert.PermittedDNSDomains) > 0 }) {
 		warnings = append(warnings, "The CA "+c.Name()+" has no name constraints, and its key is on every control plane. "+
-			"Whoever controls the cluster can sign for any name, and the company's clients will trust those certificates")
+			"Anybody with that key can issue certificates for any name, and the company's clients will trust those certificates")
 	}
 	if end := c[0].NotAfter; end.Before(now.Add(lifetime)) {
 		warnings = append(warnings, "The CA "+c.Name()+" ends on "+end.Format(time.DateOnly)+", and the cluster stops then. "+

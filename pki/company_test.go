@@ -101,7 +101,6 @@ func TestCompanyChainHasAnyOrder(t *testing.T) {
 	}
 }
 
-// In each phase from a self-signed CA to an intermediate, to a second one and back, the issuers give nobody a login.
 func TestCompanyChainAsCatJoinsIt(t *testing.T) {
 	root := pkitest.Root(t, testNow)
 	own, mark := root.Intermediate(t, "prod", testNow).PEM(), []byte("\ufeff")
@@ -116,6 +115,7 @@ func TestCompanyChainAsCatJoinsIt(t *testing.T) {
 	}
 }
 
+// In each phase from a self-signed CA to an intermediate, to a second one and back, the issuers give nobody a login.
 func TestCompanyCAThroughRotations(t *testing.T) {
 	c, root := testCluster(), pkitest.Root(t, testNow)
 	s, sibling := create(t, c), root.Intermediate(t, "sibling", testNow)

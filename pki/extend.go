@@ -103,7 +103,7 @@ func checkSigned(a Authority, next, old, issuer *x509.Certificate, now time.Time
 		fault = "is self-signed, and the present one has an issuer"
 	case issuer != nil && bytes.Equal(next.RawIssuer, issuer.RawSubject) && next.CheckSignatureFrom(issuer) != nil:
 		fault = "does not have a valid signature of its issuer"
-	case !next.IsCA || next.KeyUsage != 0 && next.KeyUsage&x509.KeyUsageCertSign == 0:
+	case !maySign(next):
 		fault = "may not sign certificates"
 	case !bytes.Equal(next.SubjectKeyId, old.SubjectKeyId) && len(old.SubjectKeyId) > 0:
 		fault = "has another subject key identifier, so existing certificates would not match it"

@@ -162,7 +162,8 @@ func FromKeyring(text []byte) (*Set, error) {
 	}
 	var file keyringFile
 	err := json.Unmarshal(text, &file)
-	if lacksAncestors := isOlder && len(file.Ancestors) == 0; err != nil || lacksAncestors {
+	lacksAncestors := isOlder && len(file.Ancestors) == 0
+	if err != nil || lacksAncestors {
 		return nil, errors.New("the keyring is damaged")
 	}
 	s := newSet()

@@ -36,7 +36,6 @@ resources: [../base]
 	}
 }
 
-// TestMonitoring: the folder that the manual gives to users is taken as it is.
 func TestKustomizeHasTheLimitOfAManifest(t *testing.T) {
 	large := configMap + "# " + strings.Repeat("x", maxFile)
 	_, problems := read(t, "-- a/kustomization.yaml --\nresources: [x.yaml]\n-- a/x.yaml --\n"+large, "a")
@@ -45,6 +44,7 @@ func TestKustomizeHasTheLimitOfAManifest(t *testing.T) {
 	}
 }
 
+// TestMonitoring: the folder that the manual gives to users is taken as it is.
 func TestMonitoring(t *testing.T) {
 	docs, err := filepath.Abs("../../../docs")
 	if err != nil {
