@@ -11,6 +11,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/reach"
 	"github.com/slipway/slipway/bootstrap/state/desired"
+	"github.com/slipway/slipway/bootstrap/step/backups"
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/backup/verify"
@@ -110,7 +111,7 @@ func isListed(m, listed archive.Manifest) bool {
 // [ConnectControlPlanes] first. A failure is an error that says what to do instead.
 func (a *ArchivedObjects) Spare(ctx context.Context, via *reach.Reach) error {
 	err := owned(ctx, via, func(owner schedule.Owner, member *etcd.Client) error { return owner.Spare(ctx, member, &a.Manifest) })
-	if err != nil {
+	if err := errors.Join(err, backups.SpareCopy(via.Dir.Path(), a.Archive)); err != nil {
 		return fmt.Errorf("retention may delete %s, so copy it to another place: %w", a.Archive, err)
 	}
 	return nil

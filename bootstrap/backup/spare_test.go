@@ -1,9 +1,11 @@
 package backup
 
 import (
+	"os"
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/slipway/slipway/bootstrap/reach"
 	"github.com/slipway/slipway/bootstrap/reach/reachtest"
@@ -44,5 +46,20 @@ func TestRetentionSparesTheArchivesOfUndelete(t *testing.T) {
 	deleted, _, err := retain(ctx, via, folder, "d.slipway", archive.Manifest{Node: m.Node.Name}, 1)
 	if want := []string{filepath.Join(folder.Path(""), "c.slipway")}; err != nil || !slices.Equal(deleted, want) {
 		t.Errorf("deleted %v and %v, want %v", deleted, err, want)
+	}
+}
+
+// The list of copies names those that newer ones replace. It must lose the archive even if etcd does not answer.
+func TestUndeleteTakesItsArchiveOffTheCopies(t *testing.T) {
+	via := reachtest.New(t)
+	used, other := schedule.ArchiveName("prod", time.Now()), schedule.ArchiveName("prod", time.Now())
+	reachtest.DirHost{Root: via.Dir.Path()}.Write(t, map[string]string{
+		"backups/" + used: "", "backups/" + other: "", "backup-copies": used + "\n" + other + "\n",
+	})
+	if err := (&ArchivedObjects{Archive: used}).Spare(t.Context(), via); err == nil {
+		t.Error("got no error, want one about etcd")
+	}
+	if got, err := os.ReadFile(filepath.Join(via.Dir.Path(), "backup-copies")); string(got) != other+"\n" {
+		t.Errorf("got %q and %v, want only %s", got, err, other)
 	}
 }

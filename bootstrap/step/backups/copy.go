@@ -10,7 +10,6 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/reach"
@@ -28,13 +27,8 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-const (
-	// listFile, in the state directory, names the copies in its folder of backups, oldest first. The other files there are the user's.
-	listFile   = "backup-copies"
-	keptCopies = 3
-	// trialTime is how long a copy runs before its speed is judged.
-	trialTime = 15 * time.Second
-)
+// trialTime is how long a copy runs before its speed is judged.
+const trialTime = 15 * time.Second
 
 // CopyStep returns the step that copies the newest backup to the state directory. If the cluster has none since it last
 // retired a key, the step makes one. It needs no lock, and never fails. There is no step if backups are off, or if the
@@ -221,39 +215,6 @@ func verify(ctx context.Context, certs *pki.Set, dir store.Store) error {
 		return errors.New("this cluster has not signed it")
 	case a.Manifest.Taken.Sub(named).Abs() > schedule.RunTimeout:
 		return errors.New("it was taken at another time than its name says")
-	}
-	return nil
-}
-
-// keep moves the archive at draft into the state directory's backups, and deletes all but the newest kept of
-// the archives that came that way.
-func keep(stateDir, draft string, kept int) error {
-	list, folder := filepath.Join(stateDir, listFile), filepath.Join(stateDir, statedir.Backups)
-	text, err := os.ReadFile(list)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	name := filepath.Base(draft)
-	copies := slices.DeleteFunc(strings.Fields(string(text)), func(listed string) bool {
-		_, err := os.Lstat(filepath.Join(folder, listed))
-		return !isArchiveName(listed) || err != nil
-	})
-	copies = append(copies, name)
-	slices.SortStableFunc(copies, func(a, b string) int {
-		one, _ := schedule.ParseArchiveTime(a)
-		other, _ := schedule.ParseArchiveTime(b)
-		return one.Compare(other)
-	})
-	if err := durable.WriteFile(list, []byte(strings.Join(copies, "\n")+"\n"), 0o600); err != nil {
-		return err
-	}
-	if err := durable.Rename(draft, filepath.Join(folder, name)); err != nil {
-		return err
-	}
-	for _, old := range copies[:max(0, len(copies)-kept)] {
-		if err := durable.Remove(filepath.Join(folder, old)); err != nil {
-			return err
-		}
 	}
 	return nil
 }

@@ -101,6 +101,22 @@ func TestCopiesAreBoundedAndSpareTheUsersFiles(t *testing.T) {
 	}
 }
 
+func TestNewerCopiesLeaveASparedOne(t *testing.T) {
+	s := newSite(t)
+	var made []string
+	for daysAgo := keptCopies + 2; daysAgo > 0; daysAgo-- {
+		made = append(made, s.backUp(s.via, daysAgo, nil))
+		s.copy()
+		if err := SpareCopy(s.via.Dir.Path(), made[0]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want := slices.Delete(made, 1, 2)
+	if warnings, got := s.copy(); warnings != "" || !slices.Equal(got, want) {
+		t.Errorf("got %q with the warning %q, want %q without one", got, warnings, want)
+	}
+}
+
 func TestBadBackupsAreNotCopied(t *testing.T) {
 	s := newSite(t)
 	for want, change := range map[string]func(*schedule.Run, []byte){
