@@ -46,7 +46,7 @@ func TestStoredDeclarations(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		c.By("cp-1", 0, "The cluster has the data of", "backup restore /opt/a.slipway --here --identity /opt/identity "+
+		c.By("cp-1", 0, "Restored the data of", "backup restore /opt/a.slipway --here --identity /opt/identity "+
 			"--bundle /opt/slipway.bundle --yes --accept replace-original --ca-hash "+hash)
 		hasSecret()
 		if got := c.Kubectl("get", "-A", "daemonsets,clusterroles,validatingadmissionpolicies", "-o", "name"); strings.Contains(got, "flannel") {
