@@ -21,7 +21,7 @@ func (c *Cluster) Kubeconfig() string {
 	return path
 }
 
-// Config is a client configuration that makes a fresh connection for every request, as new clients would.
+// Config is the administrator's client configuration, with a short timeout.
 func (c *Cluster) Config() *rest.Config {
 	c.T.Helper()
 	config, err := clientcmd.BuildConfigFromFlags("", c.Kubeconfig())
