@@ -252,11 +252,13 @@ func TestDefaultsOfEarlierCluster(t *testing.T) {
 	openShop(c)
 	c.Binary, c.Root = binary, root
 	file := c.Write(harness.Planes(1, 2, 3))
-	c.Step("one apply", func(*testing.T) {
+	c.Step("one apply", func(t *testing.T) {
 		c.Says(c.Run("apply", "--yes=false"), 3, "no longer reach pods", "2379/tcp")
-		stop := c.KeepWriting(harness.PlaneNames(1, 2, 3)...)
+		stop := c.KeepWriting()
 		c.Must("apply")
-		stop()
+		if failed := stop(); len(failed) > 0 {
+			t.Errorf("these requests have failed, want none: %v", failed)
+		}
 		c.Want(0, "plan")
 		c.BecomesHealthy(file)
 		hidesPlantedValue(c, filepath.Join(c.Dir, ".slipway", c.Name, "backups"))

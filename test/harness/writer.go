@@ -2,14 +2,12 @@ package harness
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -123,31 +121,18 @@ func (w *Writer) Check(discarded ...Window) []error {
 	return failed
 }
 
-// KeepWriting writes up to 20 times a second, on one connection, until stop is called. stop fails the test if an
-// acknowledged write is lost, or a request has failed. Only a move of the shared address among planes excuses one: no
-// connection survives that.
-func (c *Cluster) KeepWriting(planes ...string) (stop func()) {
-	holders := c.Holders(planes...)
+// KeepWriting writes up to 20 times a second until stop is called. stop fails the test if an acknowledged write is lost, and
+// returns the errors of the requests that failed.
+func (c *Cluster) KeepWriting() (stop func() (failed []error)) {
 	w := c.StartWriter(50 * time.Millisecond)
-	return func() {
+	return func() []error {
 		c.T.Helper()
 		w.Stop()
-		failed := w.Check()
-		hasMoved := !slices.Equal(holders, c.Holders(planes...))
-		if hasMoved && len(failed) == 1 && isBrokenConnection(failed[0]) {
-			c.T.Logf("the shared address has moved: %v", failed[0])
-		} else if len(failed) > 0 {
-			c.T.Errorf("these requests have failed, want none: %v", failed)
-		}
+		return w.Check()
 	}
 }
 
-func isBrokenConnection(err error) bool {
-	return errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
-}
-
-// retryLogger logs the answers that ask a client to repeat its request. An API server that stops asks for a pause that
-// is longer than the writer's timeout, so the client repeats it at once.
+// retryLogger logs the answers that make a client wait. A timeout does not say that it was caused by one.
 type retryLogger struct {
 	t    *testing.T
 	next http.RoundTripper
@@ -157,9 +142,6 @@ func (l retryLogger) RoundTrip(r *http.Request) (*http.Response, error) {
 	response, err := l.next.RoundTrip(r)
 	if err == nil && response.Header.Get("Retry-After") != "" {
 		l.t.Logf("%s: %s, retry after %s s", time.Now().Format("15:04:05.000"), response.Status, response.Header.Get("Retry-After"))
-		if response.StatusCode == http.StatusTooManyRequests {
-			response.Header.Set("Retry-After", "0")
-		}
 	}
 	return response, err
 }

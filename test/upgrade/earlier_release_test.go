@@ -150,7 +150,7 @@ func TestEarlierReleaseByHand(t *testing.T) {
 func applyKeepsQuorum(c *harness.Cluster, file string) {
 	t := c.T
 	ctx, stop := context.WithCancel(t.Context())
-	stopWriting := c.KeepWriting(harness.PlaneNames(1, 2, 3)...)
+	stopWriting := c.KeepWriting()
 	var mostDown int
 	var watchers sync.WaitGroup
 	wasDown := map[string]bool{}

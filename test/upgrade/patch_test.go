@@ -50,9 +50,12 @@ func TestPatchRelease(t *testing.T) {
 
 	stop := c.KeepWriting()
 	back := c.Run("rollback", "-f", file, "--yes")
-	stop()
+	failed := stop()
 	c.Says(back, 0)
 	t.Logf("rolled back in %.0f s", back.Took.Seconds())
+	if len(failed) > 0 {
+		t.Errorf("requests failed during the rollback: %v\n%s", failed, back.Stderr)
+	}
 	runs(c, patch)
 	c.Want(0, "plan", "-f", c.To(patch, ""))
 }
