@@ -20,6 +20,7 @@ import (
 
 	certutil "k8s.io/client-go/util/cert"
 
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/pki"
@@ -87,6 +88,24 @@ func TestExpiredCluster(t *testing.T) {
 		c.Lab("start", "cp-3")
 		awaitFreshCertificates(c, "cp-3")
 		harness.Eventually(c.T, 2*time.Minute, "a ready API", func() error { return checkReady(c, "cp-3") })
+		c.Want(0, "plan")
+	})
+
+	c.Part("a control plane that is out does not prevent the repair", func(*testing.T) {
+		c.Must("node", "out", "cp-3")
+		expire(c, "cp-1")
+		c.Says(c.Run("apply"), exit.Machine, "slipway node in cp-3")
+		c.Must("node", "in", "cp-3")
+		c.Must("apply")
+		awaitFreshCertificates(c, "cp-1")
+
+		c.Must("node", "out", "cp-3")
+		for _, m := range planes {
+			expire(c, m)
+		}
+		c.Must("apply")
+		awaitFreshCertificates(c, planes...)
+		c.Must("node", "in", "cp-3")
 		c.Want(0, "plan")
 	})
 }
