@@ -118,15 +118,10 @@ lab-up: deps $(SLIPWAY)
 	$(SLIPWAY) lab up --control-plane-count 3 --worker-count 2
 
 # Downloads and the machines' base system need little processor time, so they run beside the compiler.
-# Without a terminal, apply prints a line for each file of each machine. Those go to a log, and only its steps are shown.
-up: APPLY = $(SLIPWAY) apply -f examples/ha.hcl
 up: KUBECTL = $(SLIPWAY) lab exec cp-1 -- kubectl --kubeconfig /etc/kubernetes/admin.conf
 up:
 	@$(MAKE) --no-print-directory -j3 modules bundle lab-up
-	@if [ -t 1 ]; then echo "$(APPLY)"; exec $(APPLY); fi; \
-	echo "$(APPLY) >build/lab/apply.log"; set -o pipefail; \
-	$(APPLY) </dev/null 2>&1 | tee build/lab/apply.log | grep --line-buffered -E '^[0-9:]+  cluster  .*( step |WARNING|done in)' || \
-	{ tail -n 40 build/lab/apply.log; exit 1; }
+	$(SLIPWAY) apply -f examples/ha.hcl
 	$(SLIPWAY) kubeconfig -f examples/ha.hcl --out build/lab/kubeconfig
 	examples/hello/image.sh build/lab/hello.tar
 	$(SLIPWAY) image load --quiet build/lab/hello.tar -f examples/ha.hcl
