@@ -3,8 +3,6 @@
 package bench
 
 import (
-	"regexp"
-	"strings"
 	"testing"
 
 	"github.com/slipway/slipway/test/harness"
@@ -18,7 +16,7 @@ func TestBenchUpload(t *testing.T) {
 			c.OnHost("tc", "qdisc", "add", "dev", "lab-line", "root", "tbf", "rate", rate, "burst", "512k", "latency", "100ms")
 			r := c.Run("apply", "-f", c.Write(harness.HighlyAvailable()))
 			c.Says(r, 0)
-			t.Logf("%d MB uploaded, all ready after %s\n%s", c.Uploaded()/1e6, r.Took, strings.Join(regexp.MustCompile(`.*((facts|payload) +done|gets its files).*`).FindAllString(r.Stderr, -1), "\n"))
+			t.Logf("%d MB uploaded, all ready after %s\n%s", c.Uploaded()/1e6, r.Took, r.Stderr)
 			t.Log("a second apply:", c.Run("apply").Took)
 		})
 	}

@@ -30,7 +30,7 @@ func TestRecoverByHand(t *testing.T) {
 	c.By("cp-1", 1, "which is no control plane", "etcd recover --yes --gone cp-2,cp-3,cp-9")
 	c.By("cp-1", 3, "nothing was changed", "etcd recover --gone cp-2,cp-3")
 
-	killedWhen(c, "cp-1", `cp-1 +stop +done`, recover)
+	killedWhen(c, "cp-1", `step [0-9]+ of [0-9]+: recover `, recover)
 	if out := c.Said("cp-1", "status"); !strings.Contains(out, "is unfinished") {
 		t.Errorf("status does not say so:\n%s", out)
 	}
