@@ -85,7 +85,8 @@ func restoreRefuses(c *harness.Cluster, file, a, key, body string) {
 	c.Says(c.Run("backup", "restore", "-f", file, a, "--identity", wrong, "--yes"), 3, "the identity that was given is none of them")
 	v := harness.KubernetesVersion()
 	c.Says(c.Run("backup", "restore", "-f", file, ofVersions(c, a, key, "1.30.9", "3.5.21"), "--yes"), 3, "is of Kubernetes 1.30.9, and the file says "+v)
-	c.Says(c.Run("backup", "restore", "-f", file, ofVersions(c, a, key, v, "3.9.0"), "--yes"), 3, "is of etcd 3.9.0, whose form")
+	c.Says(c.Run("backup", "restore", "-f", file, ofVersions(c, a, key, v, "3.9.0"), "--yes"), 3,
+		"is of etcd 3.9.0", "cannot read that", "name a bundle with etcd 3.9")
 	c.Says(c.Run("backup", "restore", "-f", file, a, "--gone", "cp-3", "--yes"), 3, "it is in the file")
 	c.Says(c.Run("backup", "restore", "-f", file, a), 3, "nothing was changed")
 	newer := filepath.Join(t.TempDir(), schedule.ArchiveName("res", time.Now().AddDate(0, 0, 1))) // an old backup under a new name
