@@ -52,7 +52,7 @@ func (c *Cluster) Killed(at KillPoint, args ...string) (doing string) {
 		defer silence.Stop()
 		for text := ""; ctx.Err() == nil && !pattern.MatchString(text); {
 			time.Sleep(100 * time.Millisecond)
-			if now := eventLines(events); now != text {
+			if now := EventLines(events); now != text {
 				text = now
 				silence.Reset(5 * time.Minute)
 			}
@@ -79,8 +79,8 @@ func (c *Cluster) KilledAt(pattern string, args ...string) {
 	}
 }
 
-// eventLines returns the events in the log at path, as [KillPoint] describes them.
-func eventLines(path string) string {
+// EventLines returns the events in the log at path, as [KillPoint] describes them.
+func EventLines(path string) string {
 	log, _ := os.ReadFile(path) // the program may not have made it yet
 	var lines strings.Builder
 	_ = event.Decode(bytes.NewReader(log), event.SinkFunc(func(e event.Event) { // the last line may be unfinished

@@ -4,6 +4,7 @@ package restore
 
 import (
 	"encoding/base64"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -20,8 +21,12 @@ func TestRestoreAfterRotation(t *testing.T) {
 	outdated := c.Checkout("outdated", true)
 	c.Exec("cp-1", "cp", "-r", "/etc/kubernetes/pki", "/root/stolen")
 	c.KubectlInShell("delete secret kept")
+	log := filepath.Join(c.Dir, "rotate.log")
+	c.Must("certs", "rotate", "--yes", "-f", file, "--log", log)
 	// With one control plane, no other candidate can take the Lease during the restart.
-	c.Says(c.Run("certs", "rotate", "--yes", "-f", file), 0, "Lease kube-controller-manager released")
+	if events := harness.EventLines(log); !strings.Contains(events, "Lease kube-controller-manager released") {
+		t.Fatalf("the Lease of the controller manager was not released:\n%s", events)
+	}
 	c.Must("certs", "rotate", "--finish", "--accept=broken-workloads", "--yes", "-f", file)
 	rotated := c.CAHash("cp-1")
 
