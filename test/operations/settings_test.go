@@ -27,7 +27,8 @@ component "kube-proxy" {
 // TestUpstreamSettings changes the settings of the kubelet, containerd and kube-proxy in a cluster that serves.
 func TestUpstreamSettings(t *testing.T) {
 	c := harness.NewCluster(t, "settings", "10.121.0", "cp-1=11", "w-1=21", "w-2=22")
-	nodes := harness.NodeBlock("cp-1", "control-plane", "11") +
+	// For backups, cp-1 would keep the cluster file. So an apply that fails on a worker would change cp-1, too.
+	nodes := "backup { enabled = false }\n" + harness.NodeBlock("cp-1", "control-plane", "11") +
 		harness.NodeBlock("w-1", "worker", "21", `labels = { zone = "a" }`) + harness.NodeBlock("w-2", "worker", "22", `labels = { zone = "b" }`)
 	with := func(old, new string) string {
 		return c.WriteSingle(nodes + strings.Replace(upstreamSettings, old, new, 1))
