@@ -230,7 +230,7 @@ func TestRecoveryIsNotResumedAfterItsEnd(t *testing.T) {
 	})
 }
 
-// A colleague who finishes the restore of a copy leaves the original's workers alone.
+// A colleague who finishes the restore of a copy leaves the original's machines alone, and the copy remembers them.
 func TestColleagueFinishesACopy(t *testing.T) {
 	t.Parallel()
 	original, copied := declare("cp-1 w-1"), declare("cp-2")
@@ -254,10 +254,19 @@ func TestColleagueFinishesACopy(t *testing.T) {
 		}
 		succeed(t, w, copied.command(t, w, "plan", func(ctx context.Context, via *reach.Reach) error {
 			p, err := planApply(ctx, via, apply.Options{})
-			if err == nil && p.Serial < 2 {
+			if err != nil {
+				return err
+			}
+			if p.Serial < 2 {
 				t.Errorf("the record has the serial %d, and lacks the entry of the original", p.Serial)
 			}
-			return err
+			// The copy cleans these machines if it replaces the original.
+			for _, name := range []string{"cp-1", "w-1"} {
+				if !strings.Contains(strings.Join(p.Warnings, "\n"), name+": it belongs to the original") {
+					t.Errorf("the copy has forgotten %s: its plan warns of %q", name, p.Warnings)
+				}
+			}
+			return nil
 		}))
 	})
 }

@@ -198,10 +198,11 @@ const forgottenWarning = "forgotten as it is: should it ever start again, " +
 	"it still has its programs and its keys; keep it off the network, or install it anew"
 
 // forgets reports whether the operator has given m up: now, or for the restore or the recovery before this run. The
-// earlier word does not count for a machine that answers again.
+// earlier word does not count for a machine that answers again, nor for the original of a copy, which lives on.
 func (r *Removal) forgets(m *reach.Machine) bool {
 	earlier := r.via.Dir.State().Unfinished.Aftermath
-	isStillGone := earlier != nil && m.ConnectErr != nil && slices.Contains(earlier.Gone, m.Node.Name)
+	isSilent := m.ConnectErr != nil && !errors.Is(m.ConnectErr, errOfOriginal)
+	isStillGone := earlier != nil && isSilent && slices.Contains(earlier.Gone, m.Node.Name)
 	return isStillGone || slices.Contains(r.Forget, m.Node.Name)
 }
 
