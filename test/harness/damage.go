@@ -10,7 +10,7 @@ const damageTools = `zero() { size=$(stat -Lc %s "$1"); truncate -s "$2" "$1"; t
 	snapshots=/var/lib/containerd/io.containerd.snapshotter.v1.overlayfs/metadata.db
 	`
 
-// Damage runs script on a machine while its kubelet and its containerd are stopped.
+// Damage runs script on a machine while its kubelet, its containerd and Slipway's own services are stopped.
 func (c *Cluster) Damage(machine string, powerCut bool, script string) {
 	c.T.Helper()
 	const units = " containerd kubelet"
@@ -19,6 +19,6 @@ func (c *Cluster) Damage(machine string, powerCut bool, script string) {
 		c.Lab("kill", machine)
 		c.Lab("start", machine)
 	}
-	c.Exec(machine, "sh", "-ec", "systemctl stop"+units+"; systemctl stop slipway-access || :\n"+damageTools+script+
-		"\nsystemctl enable"+units+"; systemctl start --no-block"+units)
+	c.Exec(machine, "sh", "-ec", "systemctl stop"+units+" slipway-firewall; systemctl stop slipway-access || :\n"+damageTools+script+
+		"\nsystemctl enable"+units+"; systemctl start --no-block slipway-firewall"+units)
 }
