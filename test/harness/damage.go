@@ -1,5 +1,7 @@
 package harness
 
+import "github.com/slipway/slipway/internal/base/layout"
+
 const FaultTools = OwnMember + `export KUBECONFIG=/etc/kubernetes/admin.conf
 nft() { crictl exec $(crictl ps -q --name kube-proxy) nft "$@"; }
 `
@@ -19,6 +21,9 @@ func (c *Cluster) Damage(machine string, powerCut bool, script string) {
 		c.Lab("kill", machine)
 		c.Lab("start", machine)
 	}
-	c.Exec(machine, "sh", "-ec", "systemctl stop"+units+" slipway-firewall; systemctl stop slipway-access || :\n"+damageTools+script+
-		"\nsystemctl enable"+units+"; systemctl start --no-block slipway-firewall"+units)
+	const (
+		stop  = "systemctl stop " + layout.FirewallService + units + "; systemctl stop " + layout.AccessService + " || :\n"
+		start = "\nsystemctl enable" + units + "; systemctl start --no-block " + layout.FirewallService + units
+	)
+	c.Exec(machine, "sh", "-ec", stop+damageTools+script+start)
 }
