@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -26,6 +27,17 @@ import (
 )
 
 const authenticationPath = "/etc/kubernetes/authentication.yaml"
+
+// drainTime is how long the requests of an API server may go on after it has stopped listening. It is more than a webhook's
+// default timeout. A stream of logs never ends, so it delays a restart by this time.
+const drainTime = 12 * time.Second
+
+// apiserverGraceSeconds returns how long the kubelet waits before it kills an API server with this command.
+func apiserverGraceSeconds(command []string) int64 {
+	text := FlagValue(corev1.Container{Command: command}, "--shutdown-delay-duration")
+	delay, _ := time.ParseDuration(text) // with any other value the server does not start
+	return int64((max(delay, 0) + drainTime).Seconds())
+}
 
 // apiserver is this control plane's API server with its audit policy, encryption at rest and authentication rules.
 func (in *Input) apiserver(n config.Node) ([]node.Resource, error) {
@@ -53,6 +65,7 @@ func (in *Input) apiserver(n config.Node) ([]node.Resource, error) {
 		liveness:  httpGet(corev1.URISchemeHTTPS, address, layout.APIServerPort, "/livez"),
 		readiness: httpGet(corev1.URISchemeHTTPS, address, layout.APIServerPort, "/readyz"),
 	}
+	pod.graceSeconds = new(apiserverGraceSeconds(pod.command))
 	if in.Cluster.Audit.Webhook.URL != "" {
 		pod.mounts = append(pod.mounts, mount{path: auditWebhookPath, file: true})
 	}
@@ -138,8 +151,9 @@ func (in *Input) apiserverCommand(n config.Node) []string {
 		// It says first that it is not ready, and serves on until the balancers have seen it: they ask every second, and believe
 		// the second answer.
 		"--shutdown-delay-duration=3s",
-		// Without it, one that stops waits for its watchers until it is killed after 30 s.
-		"--shutdown-send-retry-after=true",
+		// Without it, a server that stops waits for its watchers until it is killed. --shutdown-send-retry-after would prevent
+		// that too, but it tells some clients to wait for five seconds.
+		"--shutdown-watch-termination-grace-period=1s",
 		"--allow-privileged=true",
 		"--authorization-config=" + access.AuthorizationPath,
 		"--authentication-config=" + authenticationPath,

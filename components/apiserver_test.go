@@ -37,3 +37,11 @@ func TestAuditRecordsWritesToOwnLeases(t *testing.T) {
 		t.Error("a heartbeat or a read is recorded")
 	}
 }
+
+func TestAPIServerIsKilledOnlyAfterItsDelay(t *testing.T) {
+	for delay, want := range map[string]int64{"0s": 12, "3s": 15, "1m10s": 82} {
+		if got := apiserverGraceSeconds([]string{layout.APIServer, "--shutdown-delay-duration=" + delay}); got != want {
+			t.Errorf("a delay of %s gives %d s, want %d s", delay, got, want)
+		}
+	}
+}

@@ -40,6 +40,8 @@ type staticPod struct {
 	readiness *corev1.HTTPGetAction
 	security  *corev1.SecurityContext
 	selinux   *corev1.SELinuxOptions
+
+	graceSeconds *int64 // between SIGTERM and SIGKILL; nil for the kubelet's default
 }
 
 // mount is a path of the machine, seen at the same path in the container, or at another.
@@ -109,6 +111,7 @@ func (p staticPod) pod() *corev1.Pod {
 		},
 		Spec: corev1.PodSpec{
 			HostNetwork: true, PriorityClassName: "system-node-critical", Priority: ptr.To(int32(2000001000)),
+			TerminationGracePeriodSeconds: p.graceSeconds,
 			SecurityContext: &corev1.PodSecurityContext{
 				SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault}, SELinuxOptions: p.selinux,
 			},

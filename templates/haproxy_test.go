@@ -89,6 +89,23 @@ func TestDeadServerGetsNoGracePeriod(t *testing.T) {
 	b.requireOpen(sessions, "b", "c")
 }
 
+func TestStoppingServerFinishesItsRequests(t *testing.T) {
+	for name, reuse := range map[string]bool{"control plane": false, "worker": true} {
+		t.Run(name, func(t *testing.T) {
+			b := startBalancerWith(t, time.Hour, reuse)
+			sessions := b.awaitOffered("a", "b", "c")
+			b.set(stopping, "a", "b")
+			b.awaitOffered("c")
+			b.set(ready, "b") // it is back, so its next end is a death
+			b.awaitOffered("b", "c")
+			b.servers["a"].listener.Close()
+			b.servers["b"].listener.Close()
+			b.awaitCut(sessions["b"])
+			b.requireOpen(sessions, "a", "c")
+		})
+	}
+}
+
 func TestAllServersAreUnready(t *testing.T) {
 	const grace = 3 * time.Second
 	b := startBalancer(t, grace)

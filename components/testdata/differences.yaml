@@ -87,10 +87,10 @@
 - title: Availability
   text: A [`component` block](../spec.md#component) sets the flags of the control plane.
   differences:
-  - what: An API server that stops serves for 3 more seconds, and asks clients to retry
+  - what: An API server that stops serves for 3 more seconds. Then it ends its watches, and has 12 seconds for open requests
     why: A balancer has time to switch to another one
-    hcl: component "kube-apiserver" { flags = { shutdown-delay-duration = "0s", shutdown-send-retry-after = "false" } }
-    keys: ['kube-apiserver --shutdown-(delay-duration|send-retry-after)']
+    hcl: component "kube-apiserver" { flags = { shutdown-delay-duration = "0s", shutdown-watch-termination-grace-period = "0s" } }
+    keys: ['kube-apiserver --shutdown-(delay-duration|watch-termination-grace-period)', 'kube-apiserver .*terminationGracePeriodSeconds']
   - what: One of 1,000 requests moves its connection
     why: The load spreads again after a restart
     hcl: component "kube-apiserver" { flags = { goaway-chance = "0" } }

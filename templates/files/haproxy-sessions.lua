@@ -57,6 +57,17 @@ local function offer(name, server, standby)
   end
 end
 
+-- A server that shuts down closes its port first, and then finishes its requests. It looks dead, but gets the grace period.
+local stopping = {}
+
+local function dead_after_ms(name, server)
+  local result = server:get_stats().check_status or ""
+  if result:find("L7OK") then
+    stopping[name] = result:find("L7OKC") ~= nil
+  end
+  return stopping[name] and grace_ms or redispatch_ms
+end
+
 core.register_task(function()
   local ready, alive = core.backends.apiservers, core.backends.alive
   local slow = core.backends.slow_checks
@@ -81,7 +92,7 @@ core.register_task(function()
       unready_ms[name] = failing and any_ready and (unready_ms[name] or 0) + round_ms or 0
       dead_ms[name] = unready and is_down(twin) and (dead_ms[name] or 0) + round_ms or 0
       local overdue = unready_ms[name] >= grace_ms and is_down(slow.servers[name])
-      local reason = dead_ms[name] > redispatch_ms and "dead" or overdue and "still unready"
+      local reason = dead_ms[name] > dead_after_ms(name, checked) and "dead" or overdue and "still unready"
       if reason then
         cut(name, server, reason)
         cut(name, standby, reason)
