@@ -7,10 +7,17 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/slipway/slipway/test/harness"
 )
+
+// isPublic reports whether the file of this name in a state directory has no secret.
+func isPublic(name string) bool {
+	const namesOfBackups = "backup-copies"
+	return name == namesOfBackups || slices.Contains([]string{".crt", ".pub", ".json"}, filepath.Ext(name))
+}
 
 // logIsHarmless looks for every line of every private key that the operator keeps in the log of the apply that made the cluster.
 func logIsHarmless(c *harness.Cluster, path string) {
@@ -26,7 +33,7 @@ func logIsHarmless(c *harness.Cluster, path string) {
 	}
 	secrets := 0
 	err = filepath.WalkDir(filepath.Join(c.Dir, ".slipway"), func(file string, d fs.DirEntry, err error) error {
-		if err != nil || !d.Type().IsRegular() || strings.HasSuffix(file, ".crt") || strings.HasSuffix(file, ".pub") || strings.HasSuffix(file, ".json") {
+		if err != nil || !d.Type().IsRegular() || isPublic(d.Name()) {
 			return err
 		}
 		text, err := os.ReadFile(file)
