@@ -4,7 +4,6 @@ package features
 
 import (
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/slipway/slipway/test/harness"
@@ -38,14 +37,15 @@ func TestFeatures(t *testing.T) {
 	c.Part("a chart finds a Secret of the manifests", func(*testing.T) { chartFindsSecret(c, c.Write(oneControlPlane())) })
 }
 
-// storedPlan plans a change, applies just that, and has it refused the second time.
+// storedPlan saves a plan. It is refused while the machine differs, then applied, and refused the second time.
 func storedPlan(c *harness.Cluster, file string) {
-	t := c.T
+	const kubectl, aside = "/usr/local/bin/kubectl", "/root/kubectl"
 	stored := filepath.Join(c.Dir, "stored.plan")
-	c.Exec("w-2", "rm", "/usr/local/bin/kubectl")
+	c.Exec("w-2", "mv", kubectl, aside)
 	c.Want(2, "plan", "-f", file, "--out", stored)
+	c.Exec("w-2", "mv", aside, kubectl)
+	c.Says(c.Run("apply", stored), 1, "w-2 has changed since the plan was made")
+	c.Exec("w-2", "rm", kubectl)
 	c.Must("apply", stored)
-	if out := c.Want(1, "apply", stored); !strings.Contains(out, "w-2 has changed since the plan was made") {
-		t.Errorf("a stale plan is refused without saying why:\n%s", out)
-	}
+	c.Says(c.Run("apply", stored), 1, "somebody has applied since the plan was made")
 }
