@@ -87,7 +87,7 @@
 - title: Availability
   text: A [`component` block](../spec.md#component) sets the flags of the control plane.
   differences:
-  - what: An API server that stops serves for 3 more seconds. Then it ends its watches, and has 12 seconds for open requests
+  - what: Before an API server stops, it serves for 3 more seconds. Then its watches end, and open requests have up to 12 seconds to finish
     why: A balancer has time to switch to another one
     hcl: component "kube-apiserver" { flags = { shutdown-delay-duration = "0s", shutdown-watch-termination-grace-period = "0s" } }
     keys: ['kube-apiserver --shutdown-(delay-duration|watch-termination-grace-period)', 'kube-apiserver .*terminationGracePeriodSeconds']
